@@ -13,7 +13,7 @@ mod membership;
 #[path = "../fixtures/flow_notation.rs"]
 mod notation;
 mod recaptcha;
-mod recovery_codes;
+pub(crate) mod recovery_codes;
 mod registration;
 mod reset;
 mod scripts;

@@ -301,8 +301,8 @@ async fn email_verification_in_another_browser_needs_a_confirmation() -> Result<
     let done = other.open(&asked.link("action-token")?).await?;
     let on = first.open(page.url.as_str()).await?;
 
-    assert!(asked.body.contains("Confirm validity of e-mail address"), "{}", asked.body);
-    assert!(stolen.body.contains("Confirm validity"), "the button works in its browser alone");
+    assert!(asked.body.contains("Continue to confirm that"), "{}", asked.body);
+    assert!(stolen.body.contains("Continue to confirm that"), "the button works in its browser alone");
     assert!(done.body.contains("Your email address has been verified."), "{}", done.body);
     assert!(parameter(&on.url, "code").is_ok(), "the first browser goes on: {} {}", on.url, on.body);
     Ok(())

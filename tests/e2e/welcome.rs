@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::{
     console::Console,
-    flow_engine::submit,
+    flow_engine::{assert_page, realm_with, submit},
     in_process,
     second_factor::REQUIRED,
     user_jobs::{Jobs, column},
@@ -39,11 +39,15 @@ async fn confirm(agent: &mut Agent, link: &str, text: &str) -> Result<Answer> {
     agent.open(&page.link("action-token")?).await
 }
 
+async fn open_password_form(agent: &mut Agent, link: &str) -> Result<Answer> {
+    let page = agent.open(link).await?;
+    ensure!(page.body.contains("Your username is ") && page.form()?.has("password-new"), "{}", page.body);
+    Ok(page)
+}
+
 async fn accept_and_sign_in(agent: &mut Agent, link: &str) -> Result<Answer> {
-    let page = confirm(agent, link, "Your username is ").await?;
-    let login = submit(agent, &page, &[("password-new", PASSWORD), ("password-confirm", PASSWORD)]).await?;
-    ensure!(login.body.contains("Your account is ready."), "{}", login.body);
-    submit(agent, &login, &[("password", PASSWORD)]).await
+    let page = open_password_form(agent, link).await?;
+    submit(agent, &page, &[("password-new", PASSWORD), ("password-confirm", PASSWORD)]).await
 }
 
 async fn listed(realm: &Realm<'_>, state: &str) -> Result<Vec<String>> {
@@ -102,6 +106,46 @@ async fn invitation_does_not_skip_a_required_second_factor() -> Result<()> {
 }
 
 #[tokio::test]
+async fn opening_an_invitation_changes_nothing_until_the_password_is_saved() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
+    let realm = realm(&keyraft, &mailbox, json!({})).await?;
+    let link = invite(&realm, &mailbox, json!({})).await?;
+    let is_verified =
+        async || anyhow::Ok(keyraft.read(&realm.path("/users/ann")).await?["emailVerified"] == true);
+
+    open_password_form(&mut Agent::new(&keyraft), &link).await?;
+    assert!(!is_verified().await?, "a mail scanner verifies nothing");
+    accept_and_sign_in(&mut Agent::new(&keyraft), &link).await?;
+
+    assert!(is_verified().await?);
+    assert_eq!(column(&keyraft.read(&realm.path("/users/ann/sessions")).await?, "/username"), ["ann"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn invitation_counts_the_password_and_runs_the_rest_of_the_browser_flow() -> Result<()> {
+    let mailbox = Mailbox::start().await?;
+    for (flow, status, text) in [
+        ("R up, C { R !role, R deny }", 401, "Access denied"),
+        ("R user, R pw, R otp", 200, "totpSecret"),
+        ("R passwordless", 200, "Your account is ready."),
+    ] {
+        let keyraft = in_process(&[]).await?;
+        let ann = json!({"id": "ann", "username": "ann", "enabled": true, "email": "ann@example.com", "firstName": "A", "lastName": "L"});
+        let settings = json!({"smtpServer": mailbox.settings(), "users": [ann]});
+        let realm = realm_with(&keyraft, &[("browserFlow", flow)], settings).await?;
+        let link = invite(&realm, &mailbox, json!({})).await?;
+
+        let page = accept_and_sign_in(&mut Agent::new(&keyraft), &link).await?;
+
+        assert_page(&page, status, text);
+        assert_eq!(keyraft.read(&realm.path("/users/ann/sessions")).await?, json!([]), "{flow}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn only_the_latest_invitation_works_until_it_is_revoked() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -110,7 +154,7 @@ async fn only_the_latest_invitation_works_until_it_is_revoked() -> Result<()> {
     let second = invite(&realm, &mailbox, json!({})).await?;
     assert!(is_refused(&keyraft, &first).await? && !is_refused(&keyraft, &second).await?);
     let mut agent = Agent::new(&keyraft);
-    let opened = confirm(&mut agent, &second, "Your username is ann.").await?;
+    let opened = open_password_form(&mut agent, &second).await?;
 
     keyraft.admin(Method::DELETE, &realm.path("/users/ann/invitation"), None).await?;
 
@@ -165,7 +209,7 @@ async fn invitation_and_its_open_page_end_with_a_new_address_or_a_linked_identit
     ] {
         let link = invite(&realm, &mailbox, json!({})).await?;
         let mut agent = Agent::new(&keyraft);
-        let opened = confirm(&mut agent, &link, "Your username is ann.").await?;
+        let opened = open_password_form(&mut agent, &link).await?;
 
         keyraft.admin(method, &realm.path(path), Some(body)).await?;
 
@@ -204,7 +248,7 @@ async fn invitation_lasts_at_most_ninety_days() -> Result<()> {
     // Release 0.2.0 accepted such a job.
     let action = json!({"type": "invite", "actions": ["UPDATE_PASSWORD"], "lifespan": 365 * 86_400});
     Jobs::of(&realm).await?.start(&json!({"action": action, "userIds": ["ann"]})).await?;
-    assert_eq!(mailbox.get(1).await?.header("Subject").as_deref(), Some("Update Your Account"));
+    assert_eq!(mailbox.get(1).await?.header("Subject").as_deref(), Some("Next steps for your Acme account"));
     Ok(())
 }
 

@@ -3,8 +3,9 @@
 use askama::Template;
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_core::{Error, services::mail::Smtp};
+use keyraft_core::{Error, account::own_email, services::mail::Smtp};
 use keyraft_login::{
+    address_change::AddressChange,
     pages::{FieldOption, ProfileControl, ProfileField},
     profile_form::{self, ProfileForm},
 };
@@ -17,7 +18,7 @@ use keyraft_realm::{
     user_profile::{self, ProfileFault},
 };
 use keyraft_web::{
-    Fields, Frame, Html, Messages, Notice, Page, Tone,
+    Fields, Frame, Html, Locales, Messages, Notice, Page, Tone,
     cookies::{self, CookieLifetime},
     messages::{RealmLocales, autonym},
 };
@@ -40,6 +41,8 @@ pub(crate) struct ProfilePage<'a> {
     pub(crate) fields: &'a [ProfileField],
     /// The email address, if it is changed by `UPDATE_EMAIL` or can be confirmed.
     pub(crate) email: Option<Row>,
+    /// The new email address that awaits its confirmation.
+    pub(crate) pending_email: Option<&'a str>,
     /// The URL of the form; `None` if the profile can only be read.
     pub(crate) action: Option<String>,
     pub(crate) token: String,
@@ -67,6 +70,11 @@ pub(crate) fn show(signed_in: &SignedInUser<'_>) -> Response {
 pub(crate) async fn save(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<Response, Error> {
     let account = &signed_in.account;
     account.require(MANAGES)?;
+    if form.has("discard-email") {
+        account.core.set_pending_email(&account.realm, account.id(), None).await?;
+        return Ok(signed_in.redirect(Some(Outcome::UPDATED)));
+    }
+
     let profile = account.realm.profile();
     let locale = form.get(LOCALE).filter(|_| profile.internationalized);
     let merge = |stored: &MultiAttributes| {
@@ -83,8 +91,16 @@ pub(crate) async fn save(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<
     if new_locale.is_some_and(|locale| !locale.is_empty() && !supported.contains(&locale)) {
         return Ok(render(signed_in, &submitted, &[fault(LOCALE, "error-invalid-value")]));
     }
+
+    let awaits_link = match Box::pin(request_address(signed_in, &submitted)).await? {
+        Ok(awaits_link) => awaits_link,
+        Err(faults) => return Ok(render(signed_in, &submitted, &faults)),
+    };
+    let to_save = |stored: &MultiAttributes| {
+        if awaits_link { own_email::with_stored_address(stored, merge(stored)) } else { merge(stored) }
+    };
     let session = Some(&*signed_in.identity.session);
-    if let Err(rejection) = account.update_profile(session, &scopes(signed_in), merge).await? {
+    if let Err(rejection) = account.update_profile(session, &scopes(signed_in), to_save).await? {
         return Ok(render(signed_in, &submitted, &rejection.faults));
     }
     let mut response = signed_in.redirect(Some(Outcome::UPDATED));
@@ -100,6 +116,37 @@ pub(crate) async fn save(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<
         jar.apply(response.headers_mut());
     }
     Ok(response)
+}
+
+/// Sends a link to the form's address if that must be confirmed first, and returns whether it did.
+async fn request_address(
+    signed_in: &SignedInUser<'_>,
+    submitted: &MultiAttributes,
+) -> Result<Result<bool, Vec<ProfileFault>>, Error> {
+    let account = &signed_in.account;
+    let user = &account.user.user;
+    if own_email::address_to_confirm(&account.realm, user, submitted).is_none() {
+        return Ok(Ok(false));
+    }
+
+    let session = Some(&*signed_in.identity.session);
+    let checked = match account.check_profile(session, &scopes(signed_in), submitted).await? {
+        Ok(checked) => checked,
+        Err(rejection) => return Ok(Err(rejection.faults)),
+    };
+    let Some(address) = own_email::address_to_confirm(&account.realm, user, &checked) else {
+        return Ok(Ok(false));
+    };
+
+    let change = AddressChange {
+        realm: &account.realm,
+        origin: &signed_in.request.origin,
+        locales: &Locales { user: Some(signed_in.t.lang().to_owned()), ..Locales::default() },
+        client_id: &signed_in.console.client.client_id,
+        user,
+        address: &address,
+    };
+    Ok(change.request(&account.core).await?.map(|()| true).map_err(|fault| vec![fault]))
 }
 
 /// Returns a row with the email address, and the buttons that confirm and change it.
@@ -167,9 +214,11 @@ fn render(signed_in: &SignedInUser<'_>, values: &MultiAttributes, faults: &[Prof
     };
     let action = is_editable(signed_in).then(|| signed_in.url("/profile"));
     let token = signed_in.token();
+    let pending_email = if account.may_view(EMAIL) { own_email::pending(&account.user.user) } else { None };
     signed_in.respond(|frame, bar| {
-        Page::built_in(&ProfilePage { t, frame, bar, notice, fields: &fields, email, action, token }, t)
-            .status(status)
+        let page =
+            ProfilePage { t, frame, bar, notice, fields: &fields, email, pending_email, action, token };
+        Page::built_in(&page, t).status(status)
     })
 }
 

@@ -19,11 +19,12 @@ use keyraft_core::{
     Core, Error, RealmView, UserRecord,
     auth::migrated::public_sid,
     identity::actor::{Actor, RequestInfo},
+    services::events::UserRequest,
 };
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Client, Event, EventType, RefusalReason, Role, UserId};
 use keyraft_realm::required_actions::BuiltInAction;
-use keyraft_web::RequestOrigin;
+use keyraft_web::{RequestOrigin, device};
 
 use super::ACCOUNT;
 
@@ -125,7 +126,18 @@ impl Account {
     }
 
     fn emit(&self, kind: EventType, details: &[(&str, &str)]) {
-        self.core.events.emit(&self.event(kind, details));
+        self.emit_event(&self.event(kind, details));
+    }
+
+    fn emit_event(&self, event: &Event) {
+        let request = UserRequest {
+            realm: &self.realm,
+            before: &self.user,
+            browser: device::browser_name(self.origin.user_agent.as_ref()),
+            issuer: self.origin.issuer(&self.realm.settings),
+            is_voluntary: true,
+        };
+        self.core.events.emit_for_request(event, &request);
     }
 
     /// Builds an event for the user's action. Its client is `account`, as in Keycloak.

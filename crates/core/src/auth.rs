@@ -29,6 +29,7 @@ pub mod migrated;
 pub mod new_user;
 pub mod notes;
 pub mod organization_rules;
+mod password_forms;
 pub mod passwords;
 pub mod persistent_names;
 mod policy_names;

@@ -145,7 +145,7 @@ impl Core {
             return Ok(None);
         }
         let name = text::lower(name);
-        match users::find_by_username(&self.store, &realm.id, &name).await? {
+        match users::find_by_any_username_form(&self.store, &realm.id, &name).await? {
             Some(found) => self.user(realm, &found.value.id).await,
             // A directory may have a user who has never signed in.
             None => {

@@ -3,9 +3,13 @@
 use std::fmt;
 
 use serde::{Deserialize, Deserializer};
+use unicode_normalization::UnicodeNormalization as _;
 use zeroize::{Zeroize, ZeroizeOnDrop};
 
 use crate::digest;
+
+/// The most bytes that one byte of UTF-8 becomes in NFC or NFD.
+const MAX_NORMALIZED_GROWTH: usize = 3;
 
 /// A string that is zeroized on drop and never appears in logs.
 ///
@@ -27,6 +31,25 @@ impl Secret {
     /// Whether the secret is empty.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// Returns the secret in Unicode's composed form (NFC).
+    #[must_use]
+    pub fn composed(&self) -> Self {
+        self.normalized(self.0.nfc())
+    }
+
+    /// Returns the secret in Unicode's decomposed form (NFD).
+    #[must_use]
+    pub fn decomposed(&self) -> Self {
+        self.normalized(self.0.nfd())
+    }
+
+    fn normalized(&self, letters: impl Iterator<Item = char>) -> Self {
+        // The full capacity avoids a reallocation, which would leave a copy of the secret.
+        let mut text = String::with_capacity(self.0.len() * MAX_NORMALIZED_GROWTH);
+        text.extend(letters);
+        Self(text)
     }
 
     /// Whether both strings are equal. The timing reveals neither the position of a difference nor a difference in

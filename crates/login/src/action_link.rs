@@ -1,8 +1,10 @@
 //! `GET /login-actions/action-token`: handles an emailed action link.
 //!
 //! In the browser that requested the email, the login continues. In any other browser, which may be a mail scanner,
-//! opening the link changes nothing: it shows a confirmation page whose link works only in that browser.
+//! opening the link changes nothing: it shows a form, or a confirmation page whose link works only in that browser.
 
+mod mishap;
+mod renewal;
 mod warning;
 
 use std::sync::Arc;
@@ -17,10 +19,13 @@ use keyraft_core::{
         eligibility,
     },
 };
-use keyraft_model::{Event, EventError, EventType, PageError, User, UserId, action_id};
+use keyraft_model::{
+    Event, EventError, EventType, PageError, User, UserId, action_id, name_forms::is_same_mailbox,
+};
 use keyraft_realm::{federation, required_actions::BuiltInAction};
 use keyraft_web::page::redirect;
 
+pub(crate) use self::mishap::Mishap;
 use self::warning::Choice;
 use crate::{
     actions,
@@ -55,46 +60,45 @@ async fn handle(login: &Login, req: &BrowserRequest, key: &str) -> Result<Respon
     let issuer = req.origin.issuer(&realm.settings);
     let token = match ActionToken::read(realm, &issuer, key, now) {
         Ok(token) => token,
-        Err(ActionTokenError::Invalid) => return refuse(login, req, None, PageError::InvalidCode).await,
-        // An expired invitation passes the same checks, and then leads only to a new link.
+        Err(ActionTokenError::Invalid) => return refuse(login, req, None, Mishap::Damaged).await,
+        // These expired links pass the same checks, and then lead only to a new link.
+        Err(ActionTokenError::Expired(token)) if renewal::is_renewable(&token, now) => *token,
         Err(ActionTokenError::Expired(token)) if token.invited && now.secs() >= token.exp => *token,
         Err(ActionTokenError::Expired(token)) => return expired(login, req, &token).await,
     };
     let user = core
         .current_user(realm, &UserId::from(token.sub.as_str()), keyraft_core::directory::ReadPurpose::SignIn)
         .await?;
-    let Some(user) = user else { return refuse(login, req, Some(&token), PageError::InvalidUser).await };
+    let Some(user) = user else { return refuse(login, req, Some(&token), Mishap::NoAccount).await };
     if eligibility::check_user(realm, &user).is_err() {
-        return refuse(login, req, Some(&token), PageError::AccountDisabled).await;
+        return refuse(login, req, Some(&token), Mishap::AccountDisabled).await;
     }
     // Prevents account takeover: the link was sent to an email address that the user no longer has.
     let purpose = token.purpose();
-    if token.eml.is_some() && token.eml != user.user.email {
-        let invites = purpose == ActionTokenPurpose::JoinOrganization;
-        let key = if invites { PageError::StaleInviteOrgLink } else { PageError::InvalidEmail };
-        return refuse(login, req, Some(&token), key).await;
+    if !has_address_of(&user.user, &token) {
+        return refuse(login, req, Some(&token), Mishap::OtherAddress).await;
     }
     let is_done = purpose == ActionTokenPurpose::VerifyEmail && user.user.email_verified;
     if !is_done && core.is_action_token_spent(realm, &token).await? {
-        return refuse(login, req, Some(&token), PageError::ExpiredAction).await;
+        return refuse(login, req, Some(&token), Mishap::Used).await;
     }
     if token.invited && (token.invitation_of(&user.user).is_none() || !awaits_first_sign_in(realm, &user)) {
-        return refuse(login, req, Some(&token), PageError::ExpiredActionTokenNoSession).await;
+        return refuse(login, req, Some(&token), Mishap::Withdrawn).await;
     }
     let sets_password = purpose == ActionTokenPurpose::ResetCredentials
         || token.rqac.iter().flatten().any(|action| action == action_id::UPDATE_PASSWORD);
     if (purpose == ActionTokenPurpose::ResetCredentials && !realm.reset_password_allowed)
         || (sets_password && !federation::may_reset_password(realm, &user.user))
     {
-        return refuse(login, req, Some(&token), PageError::ResetCredentialNotAllowed).await;
+        return refuse(login, req, Some(&token), Mishap::ResetNotAllowed).await;
     }
     let Some((mut cx, is_own)) = resume(login, req, &token).await? else {
-        return refuse(login, req, Some(&token), PageError::ClientNotFound).await;
+        return refuse(login, req, Some(&token), Mishap::NoClient).await;
     };
     cx.ensure_browser_cookie();
     let verified_link = VerifiedLink { token, user, is_own };
     if verified_link.gives_way_in() && cx.handover_of(&verified_link.user).await? == Some(Handover::Refused) {
-        return refuse(login, req, Some(&verified_link.token), PageError::ResetCredentialNotAllowed).await;
+        return refuse(login, req, Some(&verified_link.token), Mishap::ResetNotAllowed).await;
     }
     let choice = Choice::of(&req.query);
     if choice.is_none()
@@ -103,14 +107,19 @@ async fn handle(login: &Login, req: &BrowserRequest, key: &str) -> Result<Respon
     {
         return Ok(page);
     }
+
+    let is_expired = now.secs() >= verified_link.token.exp;
+    if is_expired && !verified_link.is_confirmed() {
+        emit_refusal(login, req, Some(&verified_link.token), EventError::ExpiredCode);
+    }
     match purpose {
-        _ if now.secs() >= verified_link.token.exp => {
-            if !is_own {
-                emit_refusal(login, req, Some(&verified_link.token), EventError::ExpiredCode);
-            }
-            Box::pin(welcome::renew(cx, verified_link)).await
+        _ if is_done && renewal::lacks_first_password(realm, &verified_link, now) => {
+            Box::pin(renewal::renew(cx, verified_link)).await
         }
+        _ if is_done && is_expired => Ok(view::email_verified(&cx, verified_link.back(), true)),
         _ if is_done => Box::pin(verify_again(&cx, &verified_link)).await,
+        ActionTokenPurpose::VerifyEmail if is_expired => Box::pin(renewal::renew(cx, verified_link)).await,
+        _ if is_expired => Box::pin(welcome::renew(cx, verified_link)).await,
         ActionTokenPurpose::ResetCredentials => reset(cx, verified_link, choice).await,
         ActionTokenPurpose::VerifyEmail => verify(cx, verified_link).await,
         ActionTokenPurpose::ExecuteActions => execute(cx, verified_link, choice).await,
@@ -314,7 +323,12 @@ async fn execute(
     if actions.iter().any(|action| !known.iter().any(|known| known.alias == *action)) {
         return Ok(view::error(&cx, StatusCode::BAD_REQUEST, PageError::InvalidTokenRequiredActions));
     }
-    if !verified_link.is_own {
+
+    // The password form stops a mail scanner as well as a confirmation page would. Saving it verifies the address.
+    let opens_with_form = verified_link.token.invited
+        && actions.iter().any(|action| action == action_id::UPDATE_PASSWORD)
+        && BuiltInAction::UpdatePassword.enabled_in(known).is_some();
+    if !verified_link.is_own && !opens_with_form {
         let what = if verified_link.token.invited {
             Confirmation::Welcome(&verified_link.user.user.username)
         } else {
@@ -327,7 +341,7 @@ async fn execute(
     let id = &verified_link.user.user.id;
     // Such a link verifies an unproven address when its first action is done, and may then hand the account over.
     let awaits_action = verified_link.user.user.has_unproven_email() && verified_link.gives_way_in();
-    if !verified_link.user.user.email_verified && !awaits_action {
+    if verified_link.is_own && !verified_link.user.user.email_verified && !awaits_action {
         // Opening and confirming the link proves control of the mailbox.
         let is_holder = cx.is_signed_in_as(&verified_link.user.user);
         core.change_user(&realm, id, |user| verify_for(user, is_holder)).await?;
@@ -389,7 +403,7 @@ async fn expired(login: &Login, req: &BrowserRequest, token: &ActionToken) -> Re
             cx.enter_new_tab(FlowBinding::SignIn);
             cx.next_with_notice(Notice::LinkExpired).await
         }
-        _ => refuse(login, req, Some(token), PageError::ExpiredActionTokenNoSession).await,
+        _ => refuse(login, req, Some(token), Mishap::Expired).await,
     }
 }
 
@@ -406,27 +420,30 @@ fn emit_refusal(login: &Login, req: &BrowserRequest, token: Option<&ActionToken>
     });
 }
 
-/// Shows an error page that links back to the client named by the token or the URL.
+/// Shows an error page that names the way on, in the theme of the client named by the token or the URL.
 async fn refuse(
     login: &Login,
     req: &BrowserRequest,
     token: Option<&ActionToken>,
-    key: PageError,
+    mishap: Mishap,
 ) -> Result<Response, Error> {
-    let error = match key {
-        PageError::ExpiredAction | PageError::ExpiredActionTokenNoSession => EventError::ExpiredCode,
-        PageError::InvalidUser => EventError::UserNotFound,
-        PageError::AccountDisabled => EventError::UserDisabled,
-        PageError::InvalidEmail => EventError::InvalidEmail,
-        PageError::ResetCredentialNotAllowed => EventError::NotAllowed,
-        PageError::ClientNotFound => EventError::ClientNotFound,
-        _ => EventError::InvalidCode,
-    };
-    emit_refusal(login, req, token, error);
+    emit_refusal(login, req, token, mishap.event_error(token));
     let named = token.map(|token| token.azp.as_str()).or_else(|| req.query.filled("client_id"));
     let client = match named {
         Some(name) => login.services().core.client(&req.realm, name).await?,
         None => None,
     };
-    Ok(view::error_with_back_link(req, StatusCode::BAD_REQUEST, key, client.as_deref()))
+    Ok(view::link_error_at(req, mishap, token, client.as_deref()))
+}
+
+/// Whether the user still has the address that a link was sent to.
+fn has_address_of(user: &User, token: &ActionToken) -> bool {
+    let Some(sent_to) = &token.eml else { return true };
+    let Some(own) = &user.email else { return false };
+
+    // An invitation has the address as its sender typed it. Every other link has the user's own.
+    if token.purpose() == ActionTokenPurpose::JoinOrganization {
+        return is_same_mailbox(own, sent_to);
+    }
+    own == sent_to
 }

@@ -64,6 +64,16 @@ pub(crate) trait RequiredAction: Sync {
         form: &'a Fields,
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>>;
 
+    /// Handles the rest of a form whose action the user has cancelled.
+    fn cancel<'a>(
+        &'a self,
+        _: &'a mut AuthContext,
+        _: &'a UserRecord,
+        _: &'a Fields,
+    ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
+        Box::pin(async { Ok(ActionOutcome::Completed) })
+    }
+
     /// The means of signing in that it changes, which decides whether a second factor must precede it.
     fn changes(&self, action: BuiltInAction) -> Option<Change> {
         action.enrols().map(|_| Change::Credential)
@@ -293,6 +303,10 @@ pub(crate) async fn submit(
     form: &Fields,
 ) -> Result<ActionOutcome, Error> {
     if form.has("cancel-aia") && is_cancellable(cx, action, user) {
+        let outcome = of(action).cancel(cx, user, form).await?;
+        if !matches!(outcome, ActionOutcome::Completed) {
+            return Ok(outcome);
+        }
         if cx.request.action_name() == Some(action.alias()) {
             cx.auth_session.action_status = Some("cancelled".to_owned());
         } else {
@@ -335,7 +349,9 @@ fn abandon(cx: &mut AuthContext, action: BuiltInAction) -> Prepared {
 /// Whether the action may be cancelled: the client requested it or the login offers it, and the account does not require it.
 pub(crate) fn is_cancellable(cx: &AuthContext, action: BuiltInAction, user: &UserRecord) -> bool {
     let is_requested = cx.request.action_name() == Some(action.alias());
-    (is_requested || configure_recovery_codes::is_offered(cx, action))
+    let is_offered =
+        configure_recovery_codes::is_offered(cx, action) || configure_totp::lost_app::is_offered(cx, action);
+    (is_requested || is_offered)
         && !(action.is_assignable() && user.user.required_actions.iter().any(|due| due == action.alias()))
 }
 

@@ -12,6 +12,7 @@ pub(crate) mod facts;
 mod handover;
 mod links;
 mod run_flow;
+mod skipped_flow;
 
 use std::sync::Arc;
 

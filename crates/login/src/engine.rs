@@ -158,9 +158,9 @@ impl AuthContext {
         }
         let required = self.required_level();
         let is_too_weak = Some(self.completion.level.unwrap_or(1)) < required;
-        let must_sign_in = is_too_weak || self.completion.forces_login || self.has_skipped_flow_of_client();
+        let must_sign_in = is_too_weak || self.completion.forces_login || self.has_skipped_stricter_flow();
         if self.auth_session.binding != FlowBinding::SignIn && must_sign_in {
-            // A reset or registration must not be a way around a step-up, or around the client's own browser flow.
+            // A reset or registration must not be a way around a step-up, or around the rules of the browser flow.
             self.enter_new_tab(FlowBinding::SignIn);
             self.auth_session.attempted.clone_from(&user.user.username);
             return Box::pin(self.next_with_notice(Notice::SignInToContinue)).await;

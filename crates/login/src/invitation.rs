@@ -9,9 +9,9 @@ use axum::response::Response;
 use futures::future::BoxFuture;
 use http::{HeaderMap, StatusCode};
 use keyraft_core::{
-    Error, RealmView,
+    Core, Error, RealmView,
     auth::{
-        action_tokens::{ActionToken, ActionTokenError, ActionTokenPurpose},
+        action_tokens::{ActionToken, ActionTokenError, ActionTokenPurpose, action_url},
         registration::{proof_of, registration_url},
     },
     broker::organizations::joining::provider_of_invitee,
@@ -20,7 +20,7 @@ use keyraft_model::{EventError, EventType, PageError, User, organization::self_s
 use keyraft_web::{Fields, RequestOrigin, page::redirect};
 
 use crate::{
-    action_link::{VerifiedLink, confirm},
+    action_link::{Mishap, VerifiedLink, confirm},
     auth_context::AuthContext,
     auth_session::FlowBinding,
     browser_request::BrowserRequest,
@@ -28,6 +28,9 @@ use crate::{
     login::Login,
     view::{self, Confirmation},
 };
+
+/// The query parameter of an invitee who has chosen a new account over the one that has only typed their address.
+const WANTS_NEW_ACCOUNT: &str = "new_account";
 
 impl Login {
     /// Starts registration from an organization invitation. Its `token` allows registration even if the realm has
@@ -120,7 +123,26 @@ async fn may_be_strangers(cx: &AuthContext, invited: &Invited, user: &User) -> R
 async fn registration_link(cx: &AuthContext, token: &ActionToken) -> Result<String, Error> {
     let without_user = ActionToken { sub: String::new(), asid: None, oasid: None, ..token.clone() };
     let key = without_user.sign(cx.core(), &cx.browser.realm).await?;
-    Ok(registration_url(&token.iss, &token.azp, &key))
+    Ok(format!("{}&{WANTS_NEW_ACCOUNT}=true", registration_url(&token.iss, &token.azp, &key)))
+}
+
+/// Returns the link that the invitation would have today, if its address has got an account since it was sent.
+async fn link_of_new_account(
+    core: &Core,
+    req: &BrowserRequest,
+    token: &ActionToken,
+    invited: &Invited,
+) -> Result<Option<String>, Error> {
+    let realm = &req.realm;
+    let Some(user) = core.invitee(realm, &invited.invitation).await? else { return Ok(None) };
+    if req.query.has(WANTS_NEW_ACCOUNT)
+        && core.yielding_users(realm, &proof_of(&invited.invitation)).await?.contains(&user.id)
+    {
+        return Ok(None);
+    }
+
+    let with_user = ActionToken { sub: user.id.to_string(), ..token.clone() };
+    Ok(Some(action_url(&token.iss, &with_user.sign(core, realm).await?)))
 }
 
 /// Handles the invitation link of a new user by starting registration.
@@ -140,8 +162,12 @@ async fn handle(login: &Login, req: &BrowserRequest) -> Result<Response, Error> 
     let token = match ActionToken::read(realm, &req.origin.issuer(&realm.settings), key, now) {
         // An invitation for an existing user does not allow registration.
         Ok(token) if token.purpose() == ActionTokenPurpose::JoinOrganization && token.sub.is_empty() => token,
-        Ok(_) | Err(ActionTokenError::Invalid) => return refuse(PageError::InvalidCode),
-        Err(ActionTokenError::Expired(_)) => return refuse(PageError::ExpiredActionTokenNoSession),
+        Ok(_) | Err(ActionTokenError::Invalid) => {
+            return Ok(view::link_error_at(req, Mishap::Damaged, None, None));
+        }
+        Err(ActionTokenError::Expired(token)) => {
+            return Ok(view::link_error_at(req, Mishap::Expired, Some(&token), None));
+        }
     };
     let invited = match Invited::of_link(core, realm, &token, now).await? {
         Ok(invited) => invited,
@@ -153,6 +179,10 @@ async fn handle(login: &Login, req: &BrowserRequest) -> Result<Response, Error> 
     if !client.client.enabled || !realm.enabled {
         return Ok(view::disabled(req, &client));
     }
+    if let Some(url) = link_of_new_account(core, req, &token, &invited).await? {
+        return Ok(redirect(StatusCode::FOUND, &url));
+    }
+
     let browser = req.browser(client);
     let mut request = login.protocol_of(&browser).default_request(&browser, token.reduri.as_deref());
     if let Some(provider) = provider_of_invitee(realm, &invited.invitation) {

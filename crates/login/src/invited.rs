@@ -1,7 +1,7 @@
 //! Looks up an invitation to an organization that can be accepted now.
 
 use keyraft_core::{Core, Error, RealmView, auth::action_tokens::ActionToken};
-use keyraft_model::{Invitation, InvitationId, MultiAttributes, PageError, UnixMs, text};
+use keyraft_model::{Invitation, InvitationId, MultiAttributes, PageError, UnixMs, name_forms};
 
 /// An invitation that can be accepted now.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,9 +50,9 @@ impl Invited {
         }))
     }
 
-    /// Whether it was sent to this email address, ignoring case.
+    /// Whether it was sent to this email address, ignoring case and the form of the domain.
     pub(crate) fn is_for(&self, email: &str) -> bool {
-        text::lower(email) == self.invitation.email
+        name_forms::is_same_mailbox(email, &self.invitation.email)
     }
 
     /// Returns the initial attributes of a new account.

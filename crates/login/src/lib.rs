@@ -6,6 +6,7 @@
 
 mod action_link;
 mod actions;
+pub mod address_change;
 mod auth_context;
 pub mod auth_session;
 mod authenticate;

@@ -5,7 +5,10 @@
 
 use keyraft_crypto::{digest, encoding};
 use keyraft_model::{DurationMs, HasSettings as _, User, realm_attribute::NEW_DEVICE_EMAIL};
-use keyraft_web::cookies::{Cookie, CookieLifetime, SameSite};
+use keyraft_web::{
+    cookies::{Cookie, CookieLifetime, SameSite},
+    device,
+};
 
 use crate::{auth_context::AuthContext, auth_session::FlowBinding};
 
@@ -32,10 +35,13 @@ impl AuthContext {
         let (same, others): (Vec<_>, Vec<_>) =
             held.partition(|mark| digest::constant_time_eq(mark.as_bytes(), own.as_bytes()));
         if same.is_empty() && self.auth_session.binding != FlowBinding::Registration {
+            let origin = &self.browser.origin;
             self.core().events.report_new_device(
                 &realm.id,
                 &user.id,
-                self.browser.origin.client_ip.to_string(),
+                origin.client_ip.to_string(),
+                device::browser_name(origin.user_agent.as_ref()),
+                &origin.issuer(&realm.settings),
             );
         }
         let is_mark =

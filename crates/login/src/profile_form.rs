@@ -2,6 +2,8 @@
 //!
 //! Registration, the required actions and the account pages share it. Fields render with `login/profile_field.html`.
 
+mod untouched;
+
 use std::collections::BTreeSet;
 
 use keyraft_model::{MultiAttributes, user_attribute};
@@ -80,13 +82,16 @@ pub fn fields(profile: &UserProfile, t: &Messages, form: &ProfileForm<'_>) -> Ve
     shown.map(with_group).collect()
 }
 
-/// Merges a submitted form into the stored attributes. Omitted attributes are kept, and fields that the user may not
-/// edit are ignored.
+/// Merges a submitted form into the stored attributes. Omitted and untouched attributes are kept, and fields that the
+/// user may not edit are ignored.
 pub fn read(profile: &UserProfile, stored: &MultiAttributes, form: &Fields) -> MultiAttributes {
     let mut merged = stored.clone();
     let editable = profile.attributes().filter(|attribute| attribute.may_edit(ProfileEditor::User));
     for name in editable.map(|attribute| attribute.name.as_str()).chain(unmanaged(profile, form)) {
-        if let Some(values) = submitted(form, name) {
+        let Some(values) = submitted(form, name) else { continue };
+        let input_type = profile.attribute(name).and_then(|attribute| annotation(attribute, "inputType"));
+        let input_type = input_type.unwrap_or_default();
+        if !stored.get(name).is_some_and(|stored| untouched::is_submitted_as(stored, &values, &input_type)) {
             merged.insert(name.to_owned(), values);
         }
     }
@@ -166,9 +171,20 @@ fn field(attribute: &Attribute, t: &Messages, form: &ProfileForm<'_>) -> Profile
     field.html_attributes = annotations.iter().filter_map(|(key, html)| Some((*html, text(key)?))).collect();
     if control.has_options() {
         field.options = options(attribute, t);
+        // A value that has no option would be dropped by the next save, without the user seeing it.
+        for value in values.iter().filter(|value| !value.is_empty()) {
+            if field.options.iter().all(|option| option.value != *value) {
+                field
+                    .options
+                    .push(FieldOption { label: option_label(attribute, value, t), value: value.clone() });
+            }
+        }
     } else if control == ProfileControl::Input {
         let named = input_type.strip_prefix("html5-").unwrap_or(&input_type);
         field.kind = INPUT_TYPES.into_iter().find(|known| *known == named).unwrap_or(field.kind);
+        if !untouched::keeps_values(&field) {
+            field.kind = "text";
+        }
         // One empty input adds a value without JavaScript. These two types cannot be empty.
         let may_grow = attribute.multivalued && !field.read_only && !matches!(field.kind, "range" | "color");
         field.more_values.extend(may_grow.then(String::new));

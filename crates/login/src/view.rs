@@ -20,14 +20,14 @@ use crate::{
 pub(crate) use self::{
     errors::{
         OVERLOADED, already_member, cause, cookies_missing, custom_error, disabled, error, error_at,
-        error_naming, error_with, error_with_back_link, fail, home, no_realm, not_member, other_user,
+        error_naming, error_with, fail, home, link_error, link_error_at, no_realm, not_member, other_user,
         overloaded, page_expired, rejected, step_not_available, unavailable, unavailable_without_realm,
     },
     links::{
         Confirmation, account_updated, confirm_link, email_verified, handover_warning, info, invitation_sent,
-        sign_in_or_provider, sign_in_or_register, way_back,
+        link_sent, sign_in_or_provider, sign_in_or_register, way_back,
     },
-    steps::{StepForm, name_of, name_to_fill, remember, select_authenticator, step},
+    steps::{StepForm, app_name, name_of, name_to_fill, remember, select_authenticator, step},
 };
 /// The message at the top of a page.
 #[derive(Clone, Debug, PartialEq)]
@@ -93,7 +93,7 @@ pub(crate) fn locales_of(cx: &AuthContext, user: &UserRecord) -> Locales {
 }
 
 pub(crate) fn client_name<'a>(browser: &'a BrowserContext, t: &'a Messages) -> String {
-    t.resolve(browser.client.client.title()).into_owned()
+    t.client_name(browser.client.client.title()).into_owned()
 }
 
 pub(crate) fn frame<'a>(cx: &'a AuthContext, t: &'a Messages, client: &'a str) -> Frame<'a> {

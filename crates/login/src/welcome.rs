@@ -8,13 +8,15 @@ use keyraft_core::{
     Error, UserRecord,
     auth::action_tokens::{ActionToken, action_url, awaits_first_sign_in},
 };
-use keyraft_model::{EventType, PageError, User, user::UserInvitation};
+use keyraft_model::{EventType, PageError, User, credential_type::PASSWORD, user::UserInvitation};
+use keyraft_realm::flows::providers::Authenticator;
 use keyraft_web::mail::{MailedLink, RenderedEmail};
 
 use crate::{
-    action_link::{self, VerifiedLink},
+    action_link::{self, Mishap, VerifiedLink},
     auth_context::AuthContext,
     auth_session::FlowBinding,
+    flow::NextStep,
     mailing,
     view::{self, Confirmation, Notice},
 };
@@ -22,16 +24,19 @@ use crate::{
 /// The note of a login that has opened an invitation. It holds the id of that link.
 pub(crate) const NOTE: &str = "invitation";
 
+/// The note of such a login in which the user has stored their password.
+const HAS_SET_PASSWORD: &str = "invitation-password";
+
 /// Handles the expired link of a current invitation: offers a new one, and sends it once the user has confirmed.
 pub(crate) async fn renew(cx: AuthContext, link: VerifiedLink) -> Result<Response, Error> {
     let realm = Arc::clone(&cx.browser.realm);
     let user = &link.user.user;
     let expired = link.token.invitation_of(user);
     let (Some(renewed), Some(address)) = (expired.and_then(|it| it.renewed(cx.now)), &user.email) else {
-        return Ok(view::error(&cx, StatusCode::BAD_REQUEST, PageError::ExpiredActionTokenNoSession));
+        return Ok(view::link_error(&cx, Mishap::Expired, &link.token));
     };
     if !link.is_own {
-        return action_link::confirm(&cx, &link, Confirmation::Renewal).await;
+        return action_link::confirm(&cx, &link, Confirmation::NewInvitation).await;
     }
     let issuer = cx.browser.origin.issuer(&realm.settings);
     let token = ActionToken::welcome(&issuer, user, renewed, link.token.rqac.clone().unwrap_or_default());
@@ -81,10 +86,48 @@ impl AuthContext {
         self.auth_session.notes.get(NOTE).is_some_and(|opened| Some(opened) != current.as_ref())
     }
 
-    /// Starts the first sign-in of an invited user. It runs the whole browser flow, which a mailbox must not replace.
+    /// Notes that an invited user has stored their password, so that their first sign-in does not ask for it.
+    pub(crate) fn note_first_password(&mut self) {
+        if self.is_welcome() {
+            self.auth_session.notes.insert(HAS_SET_PASSWORD.to_owned(), String::new());
+        }
+    }
+
+    /// Starts the first sign-in of an invited user. The link proves only access to the mailbox, so the user must still pass
+    /// the browser flow.
     pub(crate) async fn sign_in_invited(&mut self, user: &UserRecord) -> Result<Response, Error> {
-        self.enter_new_tab(FlowBinding::SignIn);
+        let has_set_password = self.auth_session.notes.contains_key(HAS_SET_PASSWORD);
+        let started_at = self.auth_session.started_at;
+
+        // Prevents replay of the invitation's cookie: the tab keeps its id, which can finish only one login.
+        self.clear_auth_session();
+        self.enter(FlowBinding::SignIn);
         self.auth_session.attempted.clone_from(&user.user.username);
-        Box::pin(self.next_with_notice(Notice::SignInToContinue)).await
+
+        if has_set_password && let Some(user) = self.core().user(&self.browser.realm, &user.user.id).await? {
+            Box::pin(self.pass_password_steps(&user)).await?;
+        }
+        if self.auth_session.passed.is_empty() {
+            return Box::pin(self.next_with_notice(Notice::SignInToContinue)).await;
+        }
+
+        // Signing the user out everywhere voids the logins that began before it, and this one began with the link.
+        self.auth_session.started_at = started_at;
+        Box::pin(self.next_with_notice(Notice::None)).await
+    }
+
+    /// Answers the steps at the start of the flow that ask only for this user's username and password.
+    async fn pass_password_steps(&mut self, user: &Arc<UserRecord>) -> Result<(), Error> {
+        while let Ok(NextStep::Ask(prompt)) = self.step().await?
+            && !self.auth_session.passed.contains_key(&prompt.execution)
+        {
+            let verified = match prompt.authenticator {
+                Authenticator::PasswordForm | Authenticator::UsernamePasswordForm => PASSWORD,
+                Authenticator::Organization | Authenticator::UsernameForm => "",
+                _ => break,
+            };
+            self.record_success(&prompt.execution, Some(user), verified).await?;
+        }
+        Ok(())
     }
 }

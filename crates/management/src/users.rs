@@ -28,6 +28,7 @@ use keyraft_core::{
         memberships::may_join,
         names::{self, SERVICE_ACCOUNT},
     },
+    services::events::AdminChange,
 };
 use keyraft_crypto::Secret;
 use keyraft_model::{
@@ -153,7 +154,7 @@ impl Administration<'_> {
                         credentials::insert(&tx, realm_id, id, &new.credential).await?;
                     }
                 }
-                Ok::<_, Error>(())
+                Ok::<_, Error>(user.email)
             })
             .await;
         if let Err(Error::Conflict { .. }) = written {
@@ -162,7 +163,14 @@ impl Administration<'_> {
             validate_update(&self.store, realm, record, representation, actor).await?;
             return Err(Error::Conflict { what: Conflict::User, name: record.user.username.clone() });
         }
-        written?;
+        let address = written?.unwrap_or_default();
+
+        let report = |change| self.events.report_admin_change(actor, realm, record, change);
+        report(AdminChange::Address(&address));
+        for new in new {
+            report(AdminChange::CredentialSet(&new.credential.kind));
+        }
+
         if representation.enabled == Some(true)
             && attempts::policy(&realm.settings).is_some()
             && self.may_clear_failures_of(actor, realm, id).await?
@@ -175,6 +183,7 @@ impl Administration<'_> {
         // Last, because a directory's refusal must not keep the sessions of a user who is now disabled.
         if let Some(password) = for_directory {
             self.set_password_audited(audit, realm, id, password, ip).await?;
+            report(AdminChange::CredentialSet(PASSWORD));
         }
         // The wrong OTPs came from a holder of the earlier password.
         if new.iter().any(|new| new.credential.kind == PASSWORD) {
@@ -210,6 +219,7 @@ impl Administration<'_> {
         self.ask_store_before_move(realm, record).await?;
         let audit = actor.audit_user(realm, OperationType::Action, &user.id, "/reset-password");
         self.set_password_audited(&audit, realm, &user.id, new, ip).await?;
+        self.events.report_admin_change(actor, realm, record, AdminChange::CredentialSet(PASSWORD));
 
         // The wrong OTPs came from a holder of the earlier password.
         Box::pin(self.lift_otp_limit(realm, &user.id)).await

@@ -7,7 +7,9 @@ pub mod settings;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{InvitationId, JsonObject, MultiAttributes, OrganizationId, UnixMs};
+use crate::{
+    InvitationId, JsonObject, MultiAttributes, OrganizationId, UnixMs, name_forms::comparable_domain,
+};
 
 /// An organization, as Keycloak's `OrganizationRepresentation` without its related entities.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -45,11 +47,20 @@ impl Organization {
     }
 }
 
-/// Whether an email address belongs to a domain, in any letter case. `*.example.org` includes its subdomains.
+/// Whether an email address belongs to a domain, in any letter case and IDNA form. `*.example.org` includes its subdomains.
 pub fn is_in_domain(email: &str, domain: &str) -> bool {
     let Some((_, host)) = email.rsplit_once('@') else { return false };
-    let host = host.to_lowercase();
-    let domain = domain.to_lowercase();
+    let host = comparable_domain(host);
+    let domain = comparable_domain(domain);
+    is_within(&host, &domain)
+}
+
+/// As [`is_in_domain`], if both also have the same IDNA form.
+pub fn is_in_domain_as_written(email: &str, domain: &str) -> bool {
+    email.rsplit_once('@').is_some_and(|(_, host)| is_within(&host.to_lowercase(), &domain.to_lowercase()))
+}
+
+fn is_within(host: &str, domain: &str) -> bool {
     match domain.strip_prefix("*.") {
         Some(base) => host.strip_suffix(base).is_some_and(|rest| rest.is_empty() || rest.ends_with('.')),
         None => domain == host,

@@ -69,6 +69,8 @@ named_enum! {
         OutOfBandDenied = "outOfBandDenied",
         OutOfBandFailed = "outOfBandFailed",
         PageNotFound = "pageNotFound",
+        ProviderEmailUnconfirmed = "providerEmailUnconfirmed",
+        ProviderNotForAccount = "providerNotForAccount",
         RateLimited = "rateLimitedMessage",
         RealmNotEnabled = "realmNotEnabledMessage",
         RegistrationNotAllowed = "registrationNotAllowedMessage",

@@ -115,6 +115,14 @@ declare!(
         "Users who set up a second factor are offered codes for the day they lose it. It needs the recovery \
              code step of the browser flow, which the console then turns on.",
     );
+    pub const ACCOUNT_CHANGES_EMAIL: Setting<bool> = Setting::flag(
+        "keyraft.email.account-changes",
+        "Email about account changes",
+    )
+    .help(
+        "Users with a verified address get an email when their password, a factor or their address changes. \
+             It applies once the realm has a mail server.",
+    );
     pub const NEW_DEVICE_EMAIL: Setting<bool> =
         Setting::flag("keyraft.email.new-device", "Email about a new device").help(
             "Users with a verified address get an email when their account signs in from a browser for the \

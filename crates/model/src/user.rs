@@ -4,6 +4,7 @@ mod agent_access;
 mod end_dates;
 mod invitation;
 mod leaving;
+mod recovery_codes;
 mod sources;
 
 use serde::{Deserialize, Serialize};

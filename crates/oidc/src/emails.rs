@@ -15,7 +15,7 @@ use keyraft_core::{
 use keyraft_model::{Client, UnixMs, User, user_attribute};
 use keyraft_web::{
     Fields, Locales, Messages, RequestOrigin,
-    mail::{Letterhead, MailedLink, RenderedEmail},
+    mail::{Letterhead, MailedEvent, MailedLink, RenderedEmail},
 };
 
 use crate::authorize::checks;
@@ -106,7 +106,15 @@ pub fn about_event(
     let t = Messages::for_email(&realm.settings, &Locales { user, ..Locales::default() });
     let to = recipient.email.clone()?;
     let head = Letterhead::new(t, base_url, recipient, &to);
-    let RenderedEmail { subject, text, html } =
-        RenderedEmail::event(&head, notice.kind, &notice.credential, at, &notice.ip)?;
+    let event = MailedEvent {
+        kind: notice.kind,
+        credential: &notice.credential,
+        at,
+        ip: &notice.ip,
+        browser: &notice.browser,
+        devices_url: notice.devices_url.as_deref(),
+        is_by_administrator: notice.is_by_administrator,
+    };
+    let RenderedEmail { subject, text, html } = RenderedEmail::event(&head, &event)?;
     Some(MailMessage { to, subject, text, html })
 }

@@ -2,7 +2,8 @@
 
 use keyraft_model::{
     ClientScope, Group, GroupId, IdentityProvider, ListKey, Organization, OrganizationId, User,
-    organization::{is_in_domain, specificity},
+    name_forms::comparable_domain,
+    organization::{is_in_domain, is_in_domain_as_written, specificity},
     organization_links::DomainRoute,
 };
 use keyraft_store::realm_journal::JournalDelta;
@@ -19,7 +20,7 @@ const MAX_LABELS: usize = 127;
 pub struct OrganizationIndex {
     all: Index<OrganizationId, Organization>,
     by_alias: HashTrieMapSync<String, OrganizationId>,
-    /// In lower case. An import keeps the case of a domain, so two may share a key.
+    /// By [`comparable_domain`]. An import keeps the case and the IDNA form of a domain, so two may share a key.
     by_domain: Lookup<OrganizationId>,
 }
 
@@ -55,7 +56,7 @@ impl OrganizationIndex {
             let Some(old) = next.all.remove(id) else { continue };
             next.by_alias.remove_mut(&old.alias);
             for domain in &old.domains {
-                next.by_domain.remove(domain.name.to_lowercase(), &old.id);
+                next.by_domain.remove(comparable_domain(&domain.name), &old.id);
             }
         }
         for organization in &delta.organizations {
@@ -67,7 +68,7 @@ impl OrganizationIndex {
     fn insert(&mut self, organization: Organization) {
         self.by_alias.insert_mut(organization.alias.clone(), organization.id.clone());
         for domain in &organization.domains {
-            self.by_domain.insert(domain.name.to_lowercase(), &organization.id);
+            self.by_domain.insert(comparable_domain(&domain.name), &organization.id);
         }
         self.all.insert(organization);
     }
@@ -99,22 +100,44 @@ impl OrganizationIndex {
 
     /// Returns the organization that lists exactly this domain.
     pub fn find_by_domain(&self, name: &str) -> Option<&Organization> {
-        let mut found = self.by_domain.find(&name.to_lowercase()).into_iter().filter_map(|id| self.find(id));
+        let mut found =
+            self.by_domain.find(&comparable_domain(name)).into_iter().filter_map(|id| self.find(id));
         found.find(|one| one.domains.iter().any(|domain| domain.name == name))
     }
 
-    /// Returns the enabled organization with the most specific domain for an email address, and of equals the last by name.
+    /// Returns another organization that lists this domain in its other IDNA form, unless `own` has the domain already.
+    pub fn holder_of_other_form(&self, own: &OrganizationId, name: &str) -> Option<&Organization> {
+        let holders =
+            self.by_domain.find(&comparable_domain(name)).into_iter().filter_map(|id| self.find(id));
+        let holders: Vec<_> = holders.collect();
+        if holders.iter().any(|one| one.id == *own) {
+            return None;
+        }
+        let lists_as_written =
+            |one: &Organization| one.domains.iter().any(|own| own.name.to_lowercase() == name);
+        holders.into_iter().find(|one| !lists_as_written(one))
+    }
+
+    /// Returns the enabled organization with the most specific domain for an email address. Of equals, it is the one
+    /// with the address's IDNA form, and then the last by name.
     pub fn find_by_email(&self, email: &str) -> Option<&Organization> {
         let enabled = self.with_domain_of(email).into_iter().filter(|one| one.enabled);
-        enabled.max_by_key(|one| (one.domain_of(email).map(specificity), &one.name))
+        enabled.max_by_key(|one| {
+            let is_as_written = one.domains.iter().any(|domain| is_in_domain_as_written(email, &domain.name));
+            (one.domain_of(email).map(specificity), is_as_written, &one.name)
+        })
     }
 
     /// Whether an organization has a more specific domain for an email address than any other, enabled or not.
     pub fn owns_address(&self, id: &OrganizationId, email: &str) -> bool {
         let rank = |one: &Organization| {
             let matching = one.domains.iter().filter(|domain| is_in_domain(email, &domain.name));
-            // An exact domain outranks every wildcard.
-            matching.map(|domain| (!domain.name.starts_with('*'), specificity(&domain.name))).max()
+            // An exact domain outranks every wildcard. If two organizations have the two IDNA forms, each keeps its own.
+            let ranks = matching.map(|domain| {
+                let name = &domain.name;
+                (!name.starts_with('*'), specificity(name), is_in_domain_as_written(email, name))
+            });
+            ranks.max()
         };
         let own = self.find(id).and_then(rank);
         own.is_some()
@@ -124,7 +147,7 @@ impl OrganizationIndex {
     /// Returns the organizations, enabled or not, that have a domain for an email address.
     pub fn with_domain_of(&self, email: &str) -> Vec<&Organization> {
         let Some((_, host)) = email.rsplit_once('@') else { return Vec::new() };
-        let host = host.to_lowercase();
+        let host = comparable_domain(host);
         let parents = host.rmatch_indices('.').take(MAX_LABELS).map(|(dot, _)| format!("*{}", &host[dot..]));
         let ids = parents
             .chain([format!("*.{host}"), host.clone()])

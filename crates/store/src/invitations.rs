@@ -1,7 +1,7 @@
 //! Stores invitations to organizations, one per email address. Accepting an invitation deletes its row, so that it is
 //! single-use.
 
-use keyraft_model::{Invitation, InvitationId, OrganizationId, RealmId, UnixMs, User, text};
+use keyraft_model::{Invitation, InvitationId, OrganizationId, RealmId, UnixMs, User, name_forms, text};
 
 use crate::{Error, ReadSource, Tx, doc, source::args, sql::statements, users::search};
 
@@ -10,7 +10,8 @@ statements! {
     FIND_BY_EMAIL = "SELECT doc FROM org_invitation WHERE realm_id = $1 AND org_id = $2 AND email = $3";
     LIST = "SELECT doc FROM org_invitation WHERE realm_id = $1 AND org_id = $2 \
             AND ($3 = '' OR email = $3) AND ($4 = '' OR first_key = $4) AND ($5 = '' OR last_key = $5) \
-            AND ($6 = '' OR email LIKE $6 ESCAPE '!' OR first_key LIKE $6 ESCAPE '!' OR last_key LIKE $6 ESCAPE '!') \
+            AND ($6 = '' OR email LIKE $6 ESCAPE '!' OR first_key LIKE $6 ESCAPE '!' OR last_key LIKE $6 ESCAPE '!' \
+                 OR ($6 LIKE '!%% %' ESCAPE '!' AND (first_key || ' ' || last_key) LIKE $6 ESCAPE '!')) \
             AND expires_ms > $7 AND expires_ms <= $8 ORDER BY id LIMIT $9 OFFSET $10";
     PAGE = "SELECT doc FROM org_invitation WHERE realm_id = $1 AND id > $2 ORDER BY id LIMIT 200";
     INSERT = "INSERT INTO org_invitation (realm_id, id, org_id, email, first_key, last_key, expires_ms, doc) \
@@ -22,7 +23,7 @@ statements! {
 /// A filter for an organization's invitations. Empty fields match everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InvitationQuery {
-    /// A case-insensitive substring of the email address or of a name; `*` is a wildcard.
+    /// A case-insensitive substring of the email address, of a name or of the full name; `*` is a wildcard.
     pub search: String,
     /// The exact email address, case-insensitive.
     pub email: String,
@@ -44,16 +45,19 @@ pub async fn find(
     row.map(|row| doc::read(FIND, &row, 0)).transpose()
 }
 
-/// Finds an organization's invitation for an email address (case-insensitive), even if it has expired.
+/// Finds an organization's invitation for an email address (in any case and form), even if it has expired.
 pub async fn find_by_email(
     on: &impl ReadSource,
     realm: &RealmId,
     organization: &OrganizationId,
     email: &str,
 ) -> Result<Option<Invitation>, Error> {
-    let args = args![realm.as_str(), organization.as_str(), text::lower(email)];
-    let row = on.row(FIND_BY_EMAIL, args).await?;
-    row.map(|row| doc::read(FIND_BY_EMAIL, &row, 0)).transpose()
+    for form in name_forms::usual_forms(email) {
+        if let Some(row) = on.row(FIND_BY_EMAIL, args![realm.as_str(), organization.as_str(), form]).await? {
+            return doc::read(FIND_BY_EMAIL, &row, 0).map(Some);
+        }
+    }
+    Ok(None)
 }
 
 /// Returns a page of an organization's invitations, ordered by id.
@@ -123,7 +127,10 @@ pub async fn delete_of_member(
     member: &User,
 ) -> Result<(), Error> {
     let Some(email) = member.email.as_deref() else { return Ok(()) };
-    tx.defer(DELETE_BY_EMAIL, args![realm.as_str(), organization.as_str(), text::lower(email)]).await
+    for form in name_forms::usual_forms(email) {
+        tx.defer(DELETE_BY_EMAIL, args![realm.as_str(), organization.as_str(), form]).await?;
+    }
+    Ok(())
 }
 
 /// Deletes an organization's invitation and returns whether it existed. Only one of several concurrent callers gets

@@ -51,10 +51,12 @@ statements! {
     COUNT_MEMBERS = "SELECT count(*) FROM usr_org WHERE realm_id = $1 AND org_id = $2";
     MEMBERS_AFTER = "SELECT (SELECT u.doc FROM usr u WHERE u.realm_id = $1 AND u.id = o.usr_id) FROM usr_org o \
                      WHERE o.realm_id = $1 AND o.org_id = $2 AND o.usr_id > $3 ORDER BY o.usr_id LIMIT $4";
+    /// A substring pattern with a space (`!%% %`) may span the first and the last name.
     MEMBERS = "SELECT u.doc, u.ver FROM usr_org o JOIN usr u ON u.realm_id = o.realm_id AND u.id = o.usr_id \
                WHERE o.realm_id = $1 AND o.org_id = $2 AND ($6 < 0 OR o.managed = ($6 = 1)) \
                AND ($3 = '' OR u.username_key LIKE $3 ESCAPE '!' OR u.email_key LIKE $3 ESCAPE '!' \
-                    OR u.first_key LIKE $3 ESCAPE '!' OR u.last_key LIKE $3 ESCAPE '!') \
+                    OR u.first_key LIKE $3 ESCAPE '!' OR u.last_key LIKE $3 ESCAPE '!' \
+                    OR ($3 LIKE '!%% %' ESCAPE '!' AND (u.first_key || ' ' || u.last_key) LIKE $3 ESCAPE '!')) \
                ORDER BY u.username LIMIT $4 OFFSET $5";
 }
 
@@ -66,7 +68,7 @@ pub const MANAGED: usize = 200;
 /// A filter for an organization's members.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberQuery {
-    /// A case-insensitive substring of a name or of the email address; `*` is a wildcard. Empty matches all.
+    /// A case-insensitive substring of a name, the full name or the email address; `*` is a wildcard. Empty matches all.
     pub search: String,
     /// Whether `search` must match one of these exactly.
     pub exact: bool,

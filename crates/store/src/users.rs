@@ -185,18 +185,46 @@ pub async fn find_by_username(
     one(on, FIND_BY_USERNAME, args![realm.as_str(), text::lower(username)]).await
 }
 
-/// Finds a user by case-insensitive email address. Returns `None` if several users have it, so `None` does not mean
-/// that the address is free.
+/// As [`find_by_username`], and then finds the only user who has the username in another form.
+pub async fn find_by_any_username_form(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    username: &str,
+) -> Result<Option<Versioned<User>>, Error> {
+    if let Some(found) = find_by_username(on, realm, username).await? {
+        return Ok(Some(found));
+    }
+    let others = names::other_form_holders(on, realm, &text::lower(username)).await?;
+    find_only(on, realm, &others.of_username).await
+}
+
+async fn find_only(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    ids: &[UserId],
+) -> Result<Option<Versioned<User>>, Error> {
+    match ids {
+        [only] => find(on, realm, only).await,
+        _ => Ok(None),
+    }
+}
+
+/// Finds a user by case-insensitive email address, or else by another form of it. Returns `None` if several users have
+/// it, so `None` does not mean that the address is free.
 pub async fn find_by_email(
     on: &impl ReadSource,
     realm: &RealmId,
     email: &str,
 ) -> Result<Option<Versioned<User>>, Error> {
     let mut users = list_by_email(on, realm, email, 2).await?;
+    if users.is_empty() {
+        let others = names::other_form_holders(on, realm, &text::lower(email)).await?;
+        return find_only(on, realm, &others.of_email).await;
+    }
     Ok(if users.len() == 1 { users.pop() } else { None })
 }
 
-/// Returns up to `max` users with a case-insensitive email address, ordered by username.
+/// Returns up to `max` users with a case-insensitive email address in exactly this form, ordered by username.
 pub async fn list_by_email(
     on: &impl ReadSource,
     realm: &RealmId,

@@ -33,19 +33,30 @@ const SYSTEMS: [(&str, &str); 8] = [
 /// Returns the browser and system, such as `Firefox/Linux`, or the first word for another program; empty without a user
 /// agent.
 pub fn name(user_agent: Option<&HeaderValue>) -> String {
-    let agent = user_agent.and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let browser = browser_name(user_agent);
+    if !browser.is_empty() {
+        return browser;
+    }
+    let word = text_of(user_agent).split(['/', ' ']).next().unwrap_or_default();
+    let plain = |letter: &char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_' | '.');
+    word.chars().filter(plain).take(32).collect()
+}
+
+/// Like [`name`], but empty for another program. It has no text of the request, so an intruder cannot write into an email with it.
+pub fn browser_name(user_agent: Option<&HeaderValue>) -> String {
+    let agent = text_of(user_agent);
     let find = |table: &[(&str, &'static str)]| {
         table.iter().find(|(sign, _)| agent.contains(sign)).map(|(_, name)| *name)
     };
     match (find(&BROWSERS), find(&SYSTEMS)) {
         (Some(browser), Some(system)) => format!("{browser}/{system}"),
-        (Some(one), None) => one.to_owned(),
-        _ => {
-            let word = agent.split(['/', ' ']).next().unwrap_or_default();
-            let plain = |letter: &char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_' | '.');
-            word.chars().filter(plain).take(32).collect()
-        }
+        (Some(browser), None) => browser.to_owned(),
+        (None, _) => String::new(),
     }
+}
+
+fn text_of(user_agent: Option<&HeaderValue>) -> &str {
+    user_agent.and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
 #[cfg(test)]

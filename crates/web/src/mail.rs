@@ -17,7 +17,11 @@ use serde_json::json;
 
 pub(crate) use self::link::offers;
 use self::overrides::FOR_FREEMARKER;
-pub use self::{event::credential_type_key, letterhead::Letterhead, samples::render_samples};
+pub use self::{
+    event::{MailedEvent, credential_type_key},
+    letterhead::Letterhead,
+    samples::render_samples,
+};
 use crate::layout::Link;
 use crate::messages::Messages;
 
@@ -261,8 +265,9 @@ impl RenderedEmail {
         code: Option<(&str, DurationMs)>,
     ) -> Self {
         let t = &head.t;
-        let subject = t.with(keys.subject, &[sender]).into_owned();
-        let lead = t.with(keys.lead, &[sender]);
+        let names = [sender, t.appearance().realm_title.as_str()];
+        let subject = t.with(keys.subject, &names).into_owned();
+        let lead = t.with(keys.lead, &names);
         let text = t.get(keys.link);
         let ignore = t.get(keys.ignore);
         // Every other link works once.
@@ -336,7 +341,9 @@ mod tests {
 
         let email = RenderedEmail::execute_actions(&head("de"), "Acme", &actions, LINK);
 
-        assert!(email.text.contains("- Passwort") && email.text.contains("- acme"), "{}", email.text);
+        let german = format!("- {}", Messages::of_tag("de").get("requiredAction.UPDATE_PASSWORD"));
+        assert!(german.contains("Passwort"), "{german}");
+        assert!(email.text.contains(&german) && email.text.contains("- acme"), "{}", email.text);
         assert!(email.html.starts_with("<!doctype html>\n<html lang=\"de\""), "{}", email.html);
     }
 

@@ -96,6 +96,10 @@ async fn new_realm_has_the_ticked_recommendations_and_home_links_to_the_others()
         let value = |realm: &serde_json::Value| match name.as_str() {
             "secondFactorOnReset" => realm["attributes"]["keyraft.second-factor.on-reset"].clone(),
             "offerRecoveryCodes" => realm["attributes"]["keyraft.offerRecoveryCodes"].clone(),
+            "accountChangesEmail" => realm["attributes"]["keyraft.email.account-changes"].clone(),
+            "verificationLinkLifespan" => {
+                realm["attributes"]["actionTokenGeneratedByUserLifespan.verify-email"].clone()
+            }
             "adminProtections" => realm["attributes"]["keyraft.admin-protections"].clone(),
             "securityKeyInPasswordGrant" => {
                 realm["attributes"]["keyraft.second-factor.key-in-password-grant"].clone()
@@ -108,8 +112,10 @@ async fn new_realm_has_the_ticked_recommendations_and_home_links_to_the_others()
     assert_eq!(safe[verification], by_api[verification]);
 
     remember("bare").await?;
+    let smtp_server = json!({"host": "localhost", "from": "id@example.com"});
+    keyraft.realm_to_be("bare").change(json!({"smtpServer": smtp_server, "verifyEmail": true})).await?;
     let fixes = within(&console, "bare").open("home").await?.attributes(".rows a[href*='#']", "href");
-    assert_eq!((boxes.len(), fixes.len()), (9, 5));
+    assert_eq!((boxes.len(), fixes.len()), (11, 7));
     for (page, field) in fixes.iter().filter_map(|href| href.split_once('#')) {
         let page = Screen::new(console.agent.open(&format!("{}{page}", keyraft.url())).await?)?;
         assert!(page.has(&format!("[id={field:?}]")), "{field}");

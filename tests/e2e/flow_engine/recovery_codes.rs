@@ -1,7 +1,7 @@
 //! Recovery codes: their form and their required action.
 
 #[path = "../../fixtures/recovery_codes.rs"]
-mod fixture;
+pub(crate) mod fixture;
 
 use anyhow::{Context as _, Result};
 use http::Method;

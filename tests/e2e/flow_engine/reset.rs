@@ -109,3 +109,51 @@ async fn reset_otp_removes_old_devices_when_the_new_one_is_saved() -> Result<()>
     assert_eq!(devices().await?, ["tablet"]);
     Ok(())
 }
+
+#[tokio::test]
+async fn reset_and_registration_give_no_code_to_a_user_whom_the_browser_flow_denies() -> Result<()> {
+    let keyraft = keyraft().await?;
+    if keyraft.skip_unless_own() {
+        return Ok(()); // Keycloak signs the user in
+    }
+    let mailbox = Mailbox::start().await?;
+    let flows = [
+        ("browserFlow", "A cookie, A { R up, C { R !attr, R deny } }"),
+        ("resetCredentialsFlow", "R choose, R mail, R reset-pw"),
+    ];
+    let alice = json!({
+        "id": "alice", "username": "alice", "enabled": true, "email": "alice@example.com", "emailVerified": true,
+        "firstName": "A", "lastName": "L",
+    });
+    let settings = json!({
+        "resetPasswordAllowed": true, "registrationAllowed": true, "smtpServer": mailbox.settings(), "users": [alice],
+    });
+    let realm = realm_with(&keyraft, &flows, settings).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+
+    let after_reset = reset(&mut Agent::new(&keyraft), &shop.authorize(&[])?, &mailbox).await?;
+    let after_registration = super::registration::register(&mut Agent::new(&keyraft), &shop).await?;
+
+    assert_page(&after_reset, 200, "Sign in to continue");
+    assert_page(&after_registration, 200, "Sign in to continue");
+    Ok(())
+}
+
+#[tokio::test]
+async fn reset_signs_in_a_user_whom_the_browser_flow_does_not_deny() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let mailbox = Mailbox::start().await?;
+    let flows = [
+        ("browserFlow", "A cookie, A { R up, C { R attr, R deny } }"),
+        ("resetCredentialsFlow", "R choose, R mail, R reset-pw"),
+    ];
+    let settings = json!({ "resetPasswordAllowed": true, "smtpServer": mailbox.settings() });
+    let realm = realm_with(&keyraft, &flows, settings).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    realm.person("alice").await?;
+
+    let done = reset(&mut Agent::new(&keyraft), &shop.authorize(&[])?, &mailbox).await?;
+
+    assert!(has_code(&done), "{}", done.body);
+    Ok(())
+}

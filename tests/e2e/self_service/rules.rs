@@ -164,12 +164,12 @@ async fn organizations_second_factor_binds_all_of_its_members_and_nobody_else() 
     assert_page(
         &log_in(&mut Agent::new(&site.keyraft), &shop.authorize(&[])?, "sam").await?,
         200,
-        "Set up codes",
+        "Set up an authenticator app",
     );
     assert_page(
         &single_sign_on(&shop, &provider, "zeta", asserted("kim@zeta.test")).await?,
         200,
-        "Set up codes",
+        "Set up an authenticator app",
     );
     Ok(())
 }

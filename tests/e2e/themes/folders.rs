@@ -69,7 +69,7 @@ async fn example_theme_rebrands_login_account_and_email() -> Result<()> {
     keyraft.admin(Method::PUT, &path, Some(json!(["UPDATE_PASSWORD"]))).await?;
     let mail = mailbox.get(1).await?;
     let html = mail.body("text/html")?;
-    assert!(html.contains("<p>Acme &lt;b&gt; asks: Update Password (2).</p>"), "{html}");
+    assert!(html.contains("<p>Acme &lt;b&gt; asks: Choose a new password (2).</p>"), "{html}");
     assert_eq!(attributes(&html, "a", "href"), [mail.link()?]);
 
     let listed = keyraft.read("/admin/serverinfo").await?;

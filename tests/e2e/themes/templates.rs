@@ -97,7 +97,7 @@ async fn example_templates_override_the_layout_a_page_and_an_email() -> Result<(
     let path = realm.path(&format!("/users/{}/execute-actions-email", alice.id));
     keyraft.admin(Method::PUT, &path, Some(json!(["UPDATE_PASSWORD"]))).await?;
     let html = mailbox.get(1).await?.body("text/html")?;
-    assert!(html.contains("</h1>") && html.contains("<li>Update Password</li>"), "{html}");
+    assert!(html.contains("</h1>") && html.contains("<li>Choose a new password</li>"), "{html}");
     assert!(html.matches("<body").count() == 1 && !html.contains("<!--"), "{html}");
 
     assert!(branding_page(&keyraft, realm.name()).await?.contains("does not show the templates"));

@@ -151,7 +151,7 @@ impl Visitor<'_> {
         });
         let roles: Vec<_> = typed.all("role").map(str::to_owned).collect();
         let adding = Adding {
-            kind: "email",
+            input_mode: "email",
             choices: self.role_choices(&roles),
             ..adding("email", "orgInvite", typed)
         };
@@ -232,5 +232,11 @@ impl Visitor<'_> {
 
 fn adding(label: &'static str, button: &'static str, typed: &Fields) -> Adding {
     let value = typed.get("value").unwrap_or_default().to_owned();
-    Adding { label, kind: "text", value, choices: Vec::new(), action: Action { key: button, value: "add" } }
+    Adding {
+        label,
+        input_mode: "text",
+        value,
+        choices: Vec::new(),
+        action: Action { key: button, value: "add" },
+    }
 }

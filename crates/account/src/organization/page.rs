@@ -48,8 +48,8 @@ pub(super) struct Item {
 pub(super) struct Adding {
     /// The message key of the field's label.
     pub(super) label: &'static str,
-    /// The `type` of the field.
-    pub(super) kind: &'static str,
+    /// The `inputmode` of the field. Its type is `text`, because a browser rewrites the domain in one of type `email`.
+    pub(super) input_mode: &'static str,
     pub(super) value: String,
     pub(super) choices: Vec<RoleChoice>,
     pub(super) action: Action,

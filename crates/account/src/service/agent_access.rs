@@ -23,7 +23,7 @@ impl Account {
         self.require(MANAGES_CONSENT)?;
         let revoked = self.core.admin().revoke_agent_access(&self.actor, &self.realm, self.id(), id).await?;
         let (kind, details) = revoked.revocation();
-        self.core.events.emit(&Event { details, ..self.event(kind, &[]) });
+        self.emit_event(&Event { details, ..self.event(kind, &[]) });
         Ok(())
     }
 
@@ -40,7 +40,7 @@ impl Account {
             let details = [("granted_client", client.client.client_id.as_str()), ("scope", &access.scope)];
             let mut event = self.event(EventType::UpdateCredential, &details);
             event.details.extend(api_keys::event_details(&access));
-            self.core.events.emit(&event);
+            self.emit_event(&event);
             secret
         }))
     }

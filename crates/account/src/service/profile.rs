@@ -68,29 +68,28 @@ impl Account {
         !is_fixed_username && own_email::may_change(realm, &self.user.user)
     }
 
-    /// Validates and saves the attributes that `merge` makes of the stored ones, for a caller with this session.
-    pub(crate) async fn update_profile(
+    /// Validates the attributes of a caller with this session, and returns them as they would be stored.
+    pub(crate) async fn check_profile(
         &self,
         session: Option<&UserSession>,
         scopes: &[String],
-        merge: impl Fn(&MultiAttributes) -> MultiAttributes + Send + Sync,
-    ) -> Result<Result<(), Rejection>, Error> {
+        wanted: &MultiAttributes,
+    ) -> Result<Result<MultiAttributes, Rejection>, Error> {
         self.require(MANAGES)?;
         let realm = &self.realm;
         let profile = self.realm.profile_of(&self.user.user);
         let stored = user_profile::values_of(&self.user.user);
-        let wanted = merge(&stored);
         let checked = profile.check(&ProfileChange {
             editor: ProfileEditor::User,
             stored: Some(&stored),
-            submitted: &wanted,
+            submitted: wanted,
             username_editable: realm.edit_username_allowed,
             email_as_username: realm.registration_email_as_username,
             scopes,
         });
         let mut faults = checked.as_ref().err().cloned().unwrap_or_default();
         // A login may prompt for a first email address, but it cannot be set here.
-        if !profile.is_email_fixed(&stored) && profile.is_email_fixed(&wanted) {
+        if !profile.is_email_fixed(&stored) && profile.is_email_fixed(wanted) {
             faults.push(fault(user_attribute::EMAIL, "error-user-attribute-read-only"));
         }
         let address =
@@ -104,7 +103,7 @@ impl Account {
         } else if changes_address && Box::pin(self.address_needs_step_up(session)).await? {
             faults.push(fault(user_attribute::EMAIL, "acrNotFulfilled"));
         }
-        let conflict = match self.core.is_free(realm, &wanted, Some(self.id())).await {
+        let conflict = match self.core.is_free(realm, wanted, Some(self.id())).await {
             Ok(()) => None,
             Err(Error::Conflict { what, .. }) => Some(taken(what)),
             Err(error) => return Err(error),
@@ -114,6 +113,23 @@ impl Account {
         if !faults.is_empty() {
             return Ok(Err(Rejection { faults, is_conflict }));
         }
+        Ok(Ok(checked.unwrap_or_default()))
+    }
+
+    /// Validates and saves the attributes that `merge` makes of the stored ones, for a caller with this session.
+    pub(crate) async fn update_profile(
+        &self,
+        session: Option<&UserSession>,
+        scopes: &[String],
+        merge: impl Fn(&MultiAttributes) -> MultiAttributes + Send + Sync,
+    ) -> Result<Result<(), Rejection>, Error> {
+        let realm = &self.realm;
+        let stored = user_profile::values_of(&self.user.user);
+        let checked = match self.check_profile(session, scopes, &merge(&stored)).await? {
+            Ok(checked) => checked,
+            Err(rejection) => return Ok(Err(rejection)),
+        };
+
         // Merges again into the latest stored attributes, so that concurrent changes to other attributes are kept.
         match self.core.update_own_profile(&self.actor, realm, self.id(), scopes, merge).await {
             Ok(()) => {}
@@ -123,7 +139,7 @@ impl Account {
             }
             Err(error) => return Err(error),
         }
-        let changes = user_profile::changes(&stored, &checked.unwrap_or_default());
+        let changes = user_profile::changes(&stored, &checked);
         let changes = changes.iter().map(|(name, text)| (name.as_str(), text.as_str()));
         self.emit(EventType::UpdateProfile, &changes.chain([("context", "ACCOUNT")]).collect::<Vec<_>>());
         Ok(Ok(()))

@@ -8,6 +8,7 @@ use crate::{
     Core, Error, Field, RealmView,
     auth::trusted_devices,
     identity::actor::{Actor, AdminResource},
+    services::events::AdminChange,
 };
 
 /// Whether users may delete their own credentials of this type.
@@ -95,6 +96,8 @@ impl Core {
         self.require_user_or_self(actor, realm, Permission::RemoveSecondFactor, user).await?;
         let realm_id = &realm.id;
         let found = self.credentials(realm_id, user).await?.into_iter().find(|held| held.id == *id);
+        // Stays empty for the owner's own request, whose event causes the email.
+        let mut changed_by_admin = None;
         if actor.is_self(realm, user) {
             if !is_removable_by_owner(&found.as_ref().ok_or(Error::NotFound(EntityKind::Credential))?.kind) {
                 return Err(Error::Denied("users cannot delete a credential of this type"));
@@ -109,9 +112,11 @@ impl Core {
             if found.as_ref().is_some_and(|held| held.kind == credential_type::PASSWORD) {
                 actor.require(realm, Permission::ResetPassword, AdminResource::UserRecord(&record))?;
             }
+            changed_by_admin = Some(record);
         }
+
         let mut audit = actor.audit_user(realm, OperationType::Action, user, &format!("/credentials/{id}"));
-        if let Some(found) = found {
+        if let Some(found) = &found {
             audit = audit.detail("credential_type", &found.kind).detail("credential_id", id.as_str());
             if let Some(label) = &found.user_label {
                 audit = audit.detail("credential_user_label", label);
@@ -122,7 +127,19 @@ impl Core {
                 trusted_devices::delete_and_revoke(&tx, realm_id, user, id).await
             })
             .await?;
-        if was_there { Ok(()) } else { Err(Error::NotFound(EntityKind::Credential)) }
+        if !was_there {
+            return Err(Error::NotFound(EntityKind::Credential));
+        }
+
+        if let (Some(before), Some(removed)) = (changed_by_admin, found) {
+            self.events.report_admin_change(
+                actor,
+                realm,
+                &before,
+                AdminChange::CredentialRemoved(&removed.kind),
+            );
+        }
+        Ok(())
     }
 
     /// Sets a credential's label. As in Keycloak, only its owner may set an empty one.

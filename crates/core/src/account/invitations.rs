@@ -39,7 +39,8 @@ impl Core {
             }
             let found: Option<Versioned<User>> = users::find(&tx, realm, user).await?;
             // An invitation is valid only for the user with the invited email address.
-            let found = found.filter(|found| found.value.email.as_ref() == Some(&invitation.email));
+            let is_invited = |email: &str| keyraft_model::name_forms::is_same_name(email, &invitation.email);
+            let found = found.filter(|found| found.value.email.as_deref().is_some_and(is_invited));
             join(
                 &tx,
                 view,

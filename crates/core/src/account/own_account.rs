@@ -39,6 +39,28 @@ impl Core {
         if !self.may_delete_own_account(realm, &record).await? {
             return Err(Error::Denied("the user may not delete their account"));
         }
+        self.delete_as_owner(actor, realm, user).await
+    }
+
+    /// Deletes the account that the caller has just registered with a mistyped address, which frees its username.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], also if the address is verified or an administrator has changed it; [`Error::NotFound`].
+    pub async fn withdraw_registration(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+    ) -> Result<(), Error> {
+        actor.require_self(realm, user)?;
+        let record = self.user(realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
+        if !record.user.has_typed_email() {
+            return Err(Error::Denied("the registration is complete"));
+        }
+        self.delete_as_owner(actor, realm, user).await
+    }
+
+    async fn delete_as_owner(&self, actor: &Actor, realm: &RealmView, user: &UserId) -> Result<(), Error> {
         Box::pin(self.delete_entry_as(actor, realm, user)).await?;
         self.remove_user(actor, &Audit::default(), realm, user, RemovalReason::Final).await
     }

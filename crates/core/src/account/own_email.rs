@@ -1,4 +1,4 @@
-//! Changes a user's email address through the required action `UPDATE_EMAIL`.
+//! Changes a user's email address through the required action `UPDATE_EMAIL`, or after a link has confirmed it.
 
 use keyraft_model::{
     EntityKind, HasSettings as _, MultiAttributes, User, UserId, action_id,
@@ -34,9 +34,32 @@ pub enum EmailChange<'a> {
 
 /// Whether the realm has `UPDATE_EMAIL` enabled and lets this user edit their address.
 pub fn may_change(realm: &RealmView, user: &User) -> bool {
-    BuiltInAction::UpdateEmail.enabled_in(&realm.required_actions).is_some()
-        && !federation::is_read_only(realm, user)
+    BuiltInAction::UpdateEmail.enabled_in(&realm.required_actions).is_some() && may_edit(realm, user)
+}
+
+/// Whether the user profile and the user's directory let them edit their address.
+pub fn may_edit(realm: &RealmView, user: &User) -> bool {
+    !federation::is_read_only(realm, user)
         && realm.profile().attribute(EMAIL).is_none_or(|email| email.may_edit(ProfileEditor::User))
+}
+
+/// Returns the address in a valid profile form, if a link must confirm it before it replaces the user's verified one.
+pub fn address_to_confirm(realm: &RealmView, user: &User, checked: &MultiAttributes) -> Option<String> {
+    let present = user.email.as_deref().filter(|address| !address.is_empty())?;
+    let new = fold::lower(checked.get(EMAIL)?.first()?);
+    let is_change = !new.is_empty() && new != fold::lower(present);
+    (realm.verify_email && user.email_verified && is_change && may_edit(realm, user)).then_some(new)
+}
+
+/// Returns the attributes of a profile form with the stored address in place of the submitted one.
+pub fn with_stored_address(stored: &MultiAttributes, mut submitted: MultiAttributes) -> MultiAttributes {
+    submitted.insert(EMAIL.to_owned(), stored.get(EMAIL).cloned().unwrap_or_default());
+    submitted
+}
+
+/// Returns the address that awaits its confirmation.
+pub fn pending(user: &User) -> Option<&str> {
+    user.attribute(PENDING_EMAIL).filter(|address| !address.is_empty())
 }
 
 /// Whether `UPDATE_EMAIL` is enabled and confirms addresses, by its own or the realm's `verifyEmail`.
@@ -58,6 +81,22 @@ pub fn is_pending(user: &User, old: Option<&str>, new: &str) -> bool {
 }
 
 impl Core {
+    /// Stores the address that awaits its confirmation, or removes it. Either voids the links to an earlier one.
+    pub async fn set_pending_email(
+        &self,
+        realm: &RealmView,
+        user: &UserId,
+        address: Option<&str>,
+    ) -> Result<(), Error> {
+        let set = |user: &mut User| {
+            user.attributes.shift_remove(PENDING_EMAIL);
+            if let Some(address) = address {
+                user.attributes.insert(PENDING_EMAIL.to_owned(), vec![address.to_owned()]);
+            }
+        };
+        self.change_user(realm, user, set).await
+    }
+
     /// Validates a new address of a user without storing it, and returns it in lower case.
     ///
     /// # Errors
@@ -114,7 +153,9 @@ impl Core {
 
 /// Checks the permissions and validators, and returns the address as an attribute.
 fn validate(realm: &RealmView, user: &User, scopes: &[String], new: &str) -> Result<MultiAttributes, Error> {
-    if !may_change(realm, user) {
+    // Without the action, the profile forms of a realm that verifies addresses send the link.
+    let is_from_profile = realm.verify_email && may_edit(realm, user) && pending(user) == Some(new);
+    if !may_change(realm, user) && !is_from_profile {
         return Err(Error::Denied("the user may not change their email address"));
     }
     let values = if new.is_empty() { Vec::new() } else { vec![new.to_owned()] };

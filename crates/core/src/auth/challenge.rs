@@ -9,7 +9,7 @@ use std::net::IpAddr;
 
 use keyraft_cluster::command::{AttemptOutcome, Command, CommandOutcome, OnceKey, OnceKind};
 use keyraft_crypto::{digest, encoding};
-use keyraft_model::{DurationMs, EventError, UnixMs, UserId};
+use keyraft_model::{DurationMs, EventError, UnixMs, UserId, digits::plain_code};
 use keyraft_realm::flows::code_options::CodeOptions;
 use serde_json::json;
 
@@ -202,7 +202,7 @@ impl Core {
         if !self.take_guess(challenge, user).await? {
             return self.simulate_guess().await.map(|()| Guess::Wrong);
         }
-        let code: String = code.chars().filter(|letter| !letter.is_whitespace()).collect();
+        let code = plain_code(code);
         let is_correct = digest::constant_time_eq(code.as_bytes(), self.code_of(challenge).as_bytes());
         if !self.may_disclose_code_check(challenge, user, ip, is_correct).await? {
             return Ok(Guess::Limited);

@@ -14,7 +14,8 @@ use keyraft_crypto::{
 };
 use keyraft_federation::ldap::users::BindOutcome;
 use keyraft_model::{
-    Credential, DurationMs, Event, EventError, EventType, UnixMs, User, UserId, credential_type, text,
+    Credential, DurationMs, Event, EventError, EventType, UnixMs, User, UserId, credential_type, digits,
+    name_forms,
 };
 use keyraft_realm::{
     federation, policies::password::PasswordPolicy, representation::passwords::PasswordKind,
@@ -304,18 +305,19 @@ impl Core {
     ) -> Result<bool, Error> {
         let hash = PasswordHash::from_keycloak(&credential.credential_data, &credential.secret_data)
             .map_err(|error| self.unusable(realm, user, credential, &error))?;
-        let again = password.clone();
-        if !hashing::verify_login(&self.hasher, &realm.settings, &hash, password, ip).await? {
+        // A new hash is made from the same Unicode form as the old one, whichever form was typed now.
+        let Some(matched) = hashing::verify_login(&self.hasher, &realm.settings, &hash, password, ip).await?
+        else {
             return Ok(false);
-        }
+        };
         let policy = PasswordPolicy::of(realm.password_policy.as_deref());
         let wanted =
             HashParameters::from_policy(policy.hash_algorithm(), policy.hash_iterations().map(i64::from));
         if let Ok(wanted) = wanted
             && hash.needs_rehash(&wanted)
-            && hash.covers(&again)
+            && hash.covers(&matched)
         {
-            self.rehash(realm, user, credential.clone(), again, wanted);
+            self.rehash(realm, user, credential.clone(), matched, wanted);
         }
         Ok(true)
     }
@@ -379,7 +381,7 @@ impl Core {
         };
         let seed = self.keys.derive("decoy", realm.id.as_str());
         let seed = seed.current().keyed_hash(b"seed");
-        Ok(password::decoy(&seed, &text::lower(name.trim()), &kinds))
+        Ok(password::decoy(&seed, &name_forms::comparable(name.trim()), &kinds))
     }
 
     /// Returns a sample of the hash parameters of a realm's users, from which a decoy is chosen.
@@ -425,7 +427,7 @@ impl Core {
         chosen: Option<&str>,
         code: &str,
     ) -> Result<OtpGuess, Error> {
-        let code: String = code.chars().filter(|c| !c.is_whitespace()).collect();
+        let code = digits::plain_code(code);
         let window = u32::try_from(realm.otp_policy_look_ahead_window.max(0)).unwrap_or(1);
         let stored = self.credentials(&realm.id, &user.user.id).await?;
         let mut of_kind = stored.iter().filter(|credential| credential.kind == credential_type::OTP);

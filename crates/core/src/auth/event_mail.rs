@@ -1,4 +1,4 @@
-//! The `email` event listener: tells users about failed logins, changed credentials and new devices, in the background.
+//! Tells users about failed logins, changes to their accounts and new devices, in the background.
 //!
 //! The node that recorded an event sends its email, at most once. A notice whose mailbox takes no message leaves its lane, and
 //! is queued again later.
@@ -6,7 +6,7 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use futures::{StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
-use keyraft_model::{EventType, RealmId, UnixMs, User};
+use keyraft_model::{RealmId, UnixMs, User};
 
 use crate::{
     Core, Error, RealmView,
@@ -82,10 +82,10 @@ pub fn run(
             while let Some(DeferredNotice { realm, notice, .. }) = deferred.take_due(now()) {
                 core.events.notices.push(&realm, notice);
             }
-            while let Some((lane, notice)) = core.events.notices.take(&busy) {
+            while let Some((lane, mut notice)) = core.events.notices.take(&busy) {
                 busy.push(lane.clone());
                 sending.push(async move {
-                    let delivery = send(core, public_url, render, &lane.realm, &notice).await;
+                    let delivery = send(core, public_url, render, &lane.realm, &mut notice).await;
                     (lane, notice, delivery)
                 });
             }
@@ -111,16 +111,21 @@ async fn send(
     public_url: &str,
     render: Render,
     realm: &RealmId,
-    notice: &EventNotice,
+    notice: &mut EventNotice,
 ) -> Result<Delivery, Error> {
-    // The email about a new device has a setting of its own, which the login has read.
-    let is_wanted = |view: &Arc<RealmView>| notice.kind == EventType::Login || notices::is_on(&view.settings);
+    let is_wanted = |view: &Arc<RealmView>| !notice.needs_listener || notices::is_on(&view.settings);
     let Some(realm) = core.realm_unless_closed(realm).await?.filter(is_wanted) else {
         return Ok(Delivery::Ended);
     };
+    if notice.devices_url.is_some() && !has_account_pages(core, &realm).await? {
+        notice.devices_url = None;
+    }
+    let notice = &*notice;
+
     let Some(record) = core.user(&realm, &notice.user).await? else { return Ok(Delivery::Ended) };
+    let recipient = notice.previous_user.as_deref().unwrap_or(&record.user);
     // An unverified address may be a third party's.
-    if !record.user.email_verified || record.user.email.as_deref().is_none_or(str::is_empty) {
+    if !recipient.email_verified || recipient.email.as_deref().is_none_or(str::is_empty) {
         return Ok(Delivery::Ended);
     }
     // The first attempt has counted against the limits.
@@ -131,9 +136,7 @@ async fn send(
     let now = core.now().await?;
     let waited = i64::try_from(notice.queued.elapsed().as_millis()).unwrap_or(i64::MAX);
     let base_url = realm.settings.frontend_url().unwrap_or(public_url);
-    if let Some(message) =
-        render(&realm, base_url, &record.user, notice, UnixMs(now.0.saturating_sub(waited)))
-    {
+    if let Some(message) = render(&realm, base_url, recipient, notice, UnixMs(now.0.saturating_sub(waited))) {
         loop {
             match core.send_background_mail(&realm, base_url, &message).await {
                 Ok(()) => notices::count("sent"),
@@ -150,6 +153,10 @@ async fn send(
         }
     }
     Ok(Delivery::Ended)
+}
+
+async fn has_account_pages(core: &Core, realm: &RealmView) -> Result<bool, Error> {
+    Ok(core.client(realm, "account").await?.is_some_and(|account| account.client.enabled))
 }
 
 fn note_failure(realm: &RealmId, error: &dyn std::error::Error) {

@@ -8,6 +8,7 @@ use keyraft_crypto::{
 };
 use keyraft_model::Realm;
 
+use super::password_forms;
 use crate::{Core, Error};
 
 /// The longest that a reserved attempt waits for its hash. After ten seconds it would count as failed.
@@ -23,15 +24,15 @@ impl Core {
     }
 }
 
-/// Whether the password of a login matches a stored or decoy hash.
+/// Returns the form of a login's password that matches a stored or decoy hash.
 pub(super) async fn verify_login(
     hasher: &Hasher,
     realm: &Realm,
     hash: &PasswordHash,
     password: Secret,
     ip: &str,
-) -> Result<bool, Error> {
-    let verified = hasher.verify(ip, hash, password);
+) -> Result<Option<Secret>, Error> {
+    let verified = password_forms::matching(hasher, hash, password, ip);
     if !realm.brute_force_protected {
         return verified.await.map_err(error);
     }

@@ -9,6 +9,7 @@ use keyraft_model::{
     Credential, RealmId, UnixMs, User, UserId,
     action_id::UPDATE_PASSWORD,
     credential_type::{PASSWORD, PASSWORD_HISTORY},
+    name_forms,
 };
 use keyraft_realm::{
     federation,
@@ -18,7 +19,7 @@ use keyraft_realm::{
 };
 use keyraft_store::{Tx, credentials, users};
 
-use super::{credential_check::MAX_PASSWORD, hashing};
+use super::{credential_check::MAX_PASSWORD, hashing, password_forms};
 use crate::{
     Core, Error, RealmView, UserRecord, directory::passwords::is_policy_applied, identity::audit::Audit,
 };
@@ -98,7 +99,8 @@ impl Core {
             else {
                 continue;
             };
-            if self.hasher.verify(ip, &hash, password.clone()).await.map_err(hashing::error)? {
+            let matched = password_forms::matching(&self.hasher, &hash, password.clone(), ip).await;
+            if matched.map_err(hashing::error)?.is_some() {
                 return Ok(Err(policy
                     .history()
                     .map_or_else(PasswordViolation::generic, PasswordViolation::history)));
@@ -290,9 +292,12 @@ pub async fn check_new(
     if PasswordKind::of(password.expose()) != PasswordKind::Plain {
         return Err(NOT_A_PASSWORD);
     }
-    policy
-        .check(password.expose(), PasswordSubject { username: &user.username, email: user.email.as_deref() })
-        .await
+
+    // Every Unicode form of a password signs in, so all of them get the verdict of the composed one.
+    let password = password.composed();
+    let username = name_forms::composed(&user.username);
+    let email = user.email.as_deref().map(name_forms::composed);
+    policy.check(password.expose(), PasswordSubject { username: &username, email: email.as_deref() }).await
 }
 
 /// The stored passwords that a new one must differ from: the last few (`passwordHistory` counts the present

@@ -7,7 +7,8 @@ use keyraft_cluster::command::AttemptOutcome;
 use keyraft_crypto::{digest, encoding};
 use keyraft_model::{
     Credential, CredentialId, HasSettings as _, JsonObject, UnixMs, User, UserId,
-    action_id::CONFIGURE_RECOVERY_CODES, credential_type::RECOVERY_CODES, setting::action_config,
+    action_id::CONFIGURE_RECOVERY_CODES, credential_type::RECOVERY_CODES, digits::plain_code,
+    setting::action_config,
 };
 use keyraft_realm::policies::password::PasswordPolicy;
 use keyraft_store::{credentials, users};
@@ -103,7 +104,7 @@ pub fn warning_threshold(realm: &RealmView) -> usize {
 ///
 /// The stored `algorithm` is not read: Keycloak before 26.2 wrote `RS512` for the same SHA-512 digest.
 fn spend(credential: &Credential, typed: &str) -> Option<(Credential, usize)> {
-    let code: String = typed.chars().filter(|letter| *letter != '-' && !letter.is_whitespace()).collect();
+    let code = plain_code(typed).replace('-', "");
     let mut unused = Unused::of(credential)?;
     // Keycloak reads the hash as MIME Base64, which may have line breaks.
     let stored: String = unused.codes.first()?.encoded_hashed_value.split_whitespace().collect();

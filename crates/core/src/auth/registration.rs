@@ -3,12 +3,15 @@
 use std::net::IpAddr;
 
 use keyraft_crypto::Secret;
-use keyraft_model::{Conflict, EntityKind, Invitation, MultiAttributes, User, UserId, text, user_attribute};
+use keyraft_model::{
+    Conflict, EntityKind, Invitation, MultiAttributes, User, UserId, name_forms, user_attribute,
+};
 use keyraft_realm::{
     policies::password::PasswordViolation,
     required_actions::BuiltInAction,
     user_profile::{self, ProfileChange, ProfileEditor, ProfileFault},
 };
+use keyraft_store::users;
 
 use crate::{
     Core, Error, RealmView, UserRecord,
@@ -99,6 +102,12 @@ impl Core {
         }
     }
 
+    /// Returns the user who has an invitation's address now.
+    pub async fn invitee(&self, realm: &RealmView, invitation: &Invitation) -> Result<Option<User>, Error> {
+        let found = users::find_by_email(&self.store, &realm.id, &invitation.email).await?;
+        Ok(found.map(|found| found.value))
+    }
+
     /// Checks the password of a new account against the realm's policy.
     ///
     /// # Errors
@@ -148,7 +157,7 @@ impl Core {
         }
         user.mark_username_as_chosen();
         if let Some(accepted) = invitation
-            && user.email.as_deref().is_none_or(|email| text::lower(email) != accepted.email)
+            && user.email.as_deref().is_none_or(|email| !name_forms::is_same_mailbox(email, &accepted.email))
         {
             return Err(Error::NotFound(EntityKind::Invitation));
         }

@@ -29,6 +29,8 @@ impl Core {
         password: &Secret,
     ) -> Result<(), PasswordViolation> {
         check_new(&PasswordPolicy::of(realm.password_policy.as_deref()), user, password).await?;
+        // The lists have a password in its composed form, which would sign in too.
+        let password = &password.composed();
         if realm.setting(REFUSE_COMMON_PASSWORDS) && is_easy(password.clone(), known_words(realm, user)).await
         {
             return Err(PasswordViolation::common());

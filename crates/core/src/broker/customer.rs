@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use keyraft_federation::identity::BrokeredIdentity;
 use keyraft_model::{
-    IdentityProvider, ListKey, Organization, OrganizationId, RefusalReason, User,
+    IdentityProvider, ListKey, Organization, OrganizationId, PageError, RefusalReason, User,
     organization::self_service::TestLogin, text,
 };
 use keyraft_realm::{representation::merge::invalid, user_profile::is_email};
@@ -35,6 +35,18 @@ pub enum Unconfined {
     Unverified(String),
     #[error("the Google account {0} does not belong to a Google Workspace")]
     PrivateAccount(String),
+}
+
+impl Unconfined {
+    /// The error that the user sees.
+    pub fn page_error(&self) -> PageError {
+        match self {
+            Self::OutsideDomains(_) => PageError::EmailOutsideOrganization,
+            Self::NoAddress | Self::Unverified(_) | Self::PrivateAccount(_) => {
+                PageError::ProviderEmailUnconfirmed
+            }
+        }
+    }
 }
 
 /// Returns the organization of a customer's provider.
@@ -201,6 +213,10 @@ impl Core {
         };
         // A member who has typed a colleague's address must not receive that colleague's logins.
         if user.membership(&own.id).is_none_or(|own| !own.managed)
+            || !user
+                .email
+                .as_deref()
+                .is_some_and(|own| keyraft_model::name_forms::is_same_mailbox(own, email))
             || realm.duplicate_emails_allowed
             || !self.is_mailbox_proof(realm, &user).await?
         {

@@ -13,7 +13,8 @@ use std::sync::Arc;
 use keyraft_cluster::session::SessionKind;
 use keyraft_federation::identity::BrokeredIdentity;
 use keyraft_model::{
-    HasSettings as _, IdentityProvider, Realm, User, setting::broker_config, text, user_attribute,
+    HasSettings as _, IdentityProvider, Realm, User, name_forms::is_same_mailbox, setting::broker_config,
+    text, user_attribute,
 };
 use keyraft_store::users;
 
@@ -56,6 +57,11 @@ impl ProviderAnswer<'_> {
     /// Whether the provider vouches for the user's control of this address.
     fn has_address(&self, address: &str) -> bool {
         let sent = self.identity.email.as_deref();
+        // The provider may write the domain in its other form. Its word is then checked for the form that it uses.
+        let proposed = self.proposed.email.as_deref().filter(|proposed| is_same_mailbox(proposed, address));
+        let Some(address) = proposed.map(text::lower) else { return false };
+        let address = address.as_str();
+
         let is_trusted = match self.identity.email_verified {
             Some(false) => false,
             _ if self.provider.trust_email == Some(true) => true,
@@ -73,11 +79,12 @@ impl ProviderAnswer<'_> {
     }
 }
 
-/// Whether a proposed value is the local one. Lower-casing maps some other letters to ASCII, such as the Kelvin sign to
-/// `k`, so a value that was sent must not have become equal in that way.
+/// Whether a proposed value is the local one. Lower-casing maps the Kelvin sign to the ASCII letter `k`, so a value that
+/// was sent must not have become equal in that way.
 pub(super) fn is_same(proposed: Option<&str>, sent: Option<&str>, local: &str) -> bool {
-    let is_lookalike =
-        sent.is_some_and(|sent| text::lower(sent) == local && sent.is_ascii() != local.is_ascii());
+    const KELVIN_SIGN: char = '\u{212a}';
+
+    let is_lookalike = sent.is_some_and(|sent| text::lower(sent) == local && sent.contains(KELVIN_SIGN));
     !local.is_empty() && !is_lookalike && proposed.is_some_and(|proposed| text::lower(proposed) == local)
 }
 
@@ -161,7 +168,7 @@ impl Core {
             let found = if is_by_email {
                 users::find_by_email(&self.store, &realm.id, &name).await?
             } else {
-                users::find_by_username(&self.store, &realm.id, &name).await?
+                users::find_by_any_username_form(&self.store, &realm.id, &name).await?
             };
             let Some(found) = found else { continue };
             if let Some(proved) = proved
@@ -292,6 +299,25 @@ mod tests {
             unverified(|case| case.account.add_federated_identity(&FederatedIdentity::default())),
             Proof::No
         );
+    }
+
+    #[test]
+    fn auto_link_accepts_the_other_form_of_a_domain_but_not_of_a_local_part() {
+        for (sent, local, expected) in [
+            ("kate@xn--bcher-kva.example", "kate@bücher.example", Proof::Yes),
+            ("kate@bücher.example", "kate@xn--bcher-kva.example", Proof::Yes),
+            ("kate@strasse.example", "kate@straße.example", Proof::No),
+            ("ka\u{308}the@example.com", "käthe@example.com", Proof::No),
+            ("\u{212a}ate@bücher.example", "kate@xn--bcher-kva.example", Proof::No),
+        ] {
+            let found = proof_after(|case| {
+                case.provider.trust_email = Some(true);
+                case.identity.email = Some(sent.into());
+                case.proposed.email = Some(text::lower(sent));
+                case.account.email = Some(local.into());
+            });
+            assert_eq!(found, expected, "{sent}");
+        }
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use keyraft_model::{
     HasSettings as _, IdentityProvider, User,
+    name_forms::comparable_domain,
     setting::{extension_config as key, is_true},
     text::lower,
     user_attribute::EMAIL,
@@ -45,11 +46,11 @@ fn serves(provider: &IdentityProvider, attribute: &str, domain: &str) -> bool {
     let setting = |key: &str| provider.stored(&format!("{key}.{attribute}")).or_else(|| provider.stored(key));
     let Some(domains) = setting("home.idp.discovery.domains") else { return false };
     let has_subdomains = setting("home.idp.discovery.matchSubdomains").is_some_and(is_true);
-    let domains = lower(domains);
+    let domain = comparable_domain(domain);
     let mut prefixes = domains
         .split("##")
         .map(str::trim)
         .filter(|own| !own.is_empty())
-        .filter_map(|own| domain.strip_suffix(own));
+        .filter_map(|own| domain.strip_suffix(comparable_domain(own).as_str()));
     prefixes.any(|prefix| prefix.is_empty() || (has_subdomains && prefix.ends_with('.')))
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use keyraft_federation::ldap::{LdapError, SearchFilter, users::UserEntry};
 use keyraft_model::{
     Component, HasSettings as _, RefusalReason, UserId,
+    name_forms::is_same_name,
     setting::directory_config,
     text::lower,
     user_attribute::{EMAIL, USERNAME},
@@ -31,11 +32,19 @@ impl Core {
         let typed = name.trim();
         let name = lower(name.trim());
         let may_be_email = realm.login_with_email_allowed && name.contains('@');
+        // A user with another form of the name comes last, because a provider may have a user with the typed form.
+        let mut with_other_form = None;
         if let Some(stored) = stored
             && let Some(found) = self.revalidate(realm, stored, ReadPurpose::SignIn).await?
-            && (found.user.username == name || (may_be_email && found.user.email.as_ref() == Some(&name)))
         {
-            return Ok(Some(found));
+            let email = found.user.email.as_deref().filter(|_| may_be_email);
+            if found.user.username == name || email == Some(name.as_str()) {
+                return Ok(Some(found));
+            }
+            if is_same_name(&found.user.username, &name) || email.is_some_and(|own| is_same_name(own, &name))
+            {
+                with_other_form = Some(found);
+            }
         }
         if name.is_empty() || name.chars().count() > MAX_NAME || name.chars().any(char::is_control) {
             return Ok(None);
@@ -79,6 +88,9 @@ impl Core {
                 Lookup::Absent => {}
                 Lookup::Unusable(reason) => miss = Some((&store.id, reason)),
             }
+        }
+        if with_other_form.is_some() {
+            return Ok(with_other_form);
         }
         self.directories.misses.set(realm, typed, miss);
         Ok(None)

@@ -1,9 +1,11 @@
-//! Checks that a username and email address are unique. With email login, a username can conflict with another user's
-//! email address.
+//! Checks that a username and email address are unique.
+//!
+//! With email login, a username can conflict with another user's email address. Another [form](keyraft_model::name_forms) of
+//! a name conflicts too, unless the user has the name already.
 
 pub mod unproven;
 
-use keyraft_model::{Conflict, MultiAttributes, RealmId, UserId, text as fold, user_attribute};
+use keyraft_model::{Conflict, MultiAttributes, RealmId, UserId, name_forms, text as fold, user_attribute};
 use keyraft_store::{
     ReadSource,
     users::{self, names::NameHolders},
@@ -48,7 +50,44 @@ pub(crate) async fn are_free(
     {
         return Err(Error::Conflict { what: Conflict::Username, name: username });
     }
+
+    for (what, name) in [(Conflict::Email, email), (Conflict::Username, username)] {
+        // Boxed, because few names need it, and every caller's future would grow.
+        if name_forms::has_other_forms(&name)
+            && Box::pin(is_other_form_taken(on, realm, what, &name, own)).await?
+        {
+            return Err(Error::Conflict { what, name });
+        }
+    }
     Ok(())
+}
+
+/// Whether a name is new for `own`, and another user has it in another form. `what` tells the field that it is meant for.
+async fn is_other_form_taken(
+    on: &impl ReadSource,
+    realm: &RealmView,
+    what: Conflict,
+    name: &str,
+    own: Option<&UserId>,
+) -> Result<bool, Error> {
+    let holders = users::names::other_form_holders(on, &realm.id, name).await?;
+    let has_other = |ids: &[UserId]| ids.iter().any(|id| Some(id) != own);
+    let is_username = has_other(&holders.of_username);
+    let is_email = has_other(&holders.of_email) && !realm.duplicate_emails_allowed;
+    let is_taken = match what {
+        _ if realm.login_with_email_allowed => is_username || is_email,
+        Conflict::Email => is_email,
+        _ => is_username,
+    };
+    if !is_taken {
+        return Ok(false);
+    }
+
+    // Imports, directories and earlier releases create users with two forms of one name. Both can still be saved.
+    let Some(own) = own else { return Ok(true) };
+    let stored = users::find(on, &realm.id, own).await?.map(|stored| stored.value);
+    let has_name = stored.is_some_and(|user| user.username == name || user.email.as_deref() == Some(name));
+    Ok(!has_name)
 }
 
 /// As `are_free`, for an administrator. As in Keycloak, an email address that several users share is a

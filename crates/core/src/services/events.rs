@@ -4,6 +4,7 @@
 //! label, where each value would be a series that stays in memory. Requests never wait for the database: events are
 //! queued and written in the background.
 
+mod account_changes;
 pub mod notices;
 mod queue;
 pub mod refusals;
@@ -21,8 +22,11 @@ use keyraft_model::{Event, EventType, Realm, RealmId, UserId};
 pub use keyraft_store::events::{EventFilter, StoredEvent};
 pub(crate) use storage::prune;
 
-pub use self::storage::write_behind;
-use crate::storage::cache::Caches;
+pub use self::{
+    account_changes::{AdminChange, UserRequest},
+    storage::write_behind,
+};
+use crate::{RealmView, UserRecord, identity::actor::Actor, storage::cache::Caches};
 
 /// Returns a stored event as Keycloak's `EventRepresentation`.
 pub fn represent(stored: &StoredEvent) -> serde_json::Value {
@@ -79,6 +83,15 @@ impl Events {
     /// Records an event: `warn` for a failure, `debug` otherwise, like Keycloak's `jboss-logging` listener. The counter
     /// has only the event type as a label; types of failures end in `_ERROR`.
     pub fn emit(&self, event: &Event) {
+        self.record(event, None);
+    }
+
+    /// Like [`Self::emit`], for the event of a user's own request. Only these cause the emails about changes to an account.
+    pub fn emit_for_request(&self, event: &Event, request: &UserRequest<'_>) {
+        self.record(event, Some(request));
+    }
+
+    fn record(&self, event: &Event, request: Option<&UserRequest<'_>>) {
         let Event { kind, realm_id, client_id, user_id, session_id, ip_address, error, details, .. } = event;
         let text = |text: &Option<String>| text.clone().unwrap_or_default();
         let details_json = || serde_json::to_string(details).unwrap_or_default();
@@ -96,11 +109,11 @@ impl Events {
         counter(kind.clone()).increment(1);
         self.count_usage(realm_id, kind);
         if error.is_none() {
-            return self.enqueue(event);
+            return self.enqueue(event, request);
         }
         let event = Event { error_id: self.request_id.get().map(|current| current()), ..event.clone() };
         self.remember(&event);
-        self.enqueue(&event);
+        self.enqueue(&event, request);
     }
 
     /// Records a success in `realm`. Most events are successes, so the event is built only if it will be logged,
@@ -118,8 +131,33 @@ impl Events {
     }
 
     /// Queues the email about a sign-in from a new device.
-    pub fn report_new_device(&self, realm: &RealmId, user: &UserId, ip: String) {
-        self.notices.offer_new_device(realm, user, ip);
+    pub fn report_new_device(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        ip: String,
+        browser: String,
+        issuer: &str,
+    ) {
+        self.notices.offer_new_device(realm, user, ip, browser, issuer);
+    }
+
+    /// Queues the email about a change that `actor` has made to the account `before`, if its realm sends one.
+    pub fn report_admin_change(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        before: &UserRecord,
+        change: AdminChange<'_>,
+    ) {
+        if change.is_reported(realm, before) {
+            self.notices.offer_admin_change(
+                &realm.id,
+                &before.user,
+                change,
+                actor.request().issuer.as_deref(),
+            );
+        }
     }
 
     fn count_usage(&self, realm: &RealmId, kind: &str) {
@@ -139,10 +177,12 @@ impl Events {
     }
 
     /// Queues an event for writing and for email, unless its realm is known neither to store nor to send it.
-    fn enqueue(&self, event: &Event) {
+    fn enqueue(&self, event: &Event, request: Option<&UserRequest<'_>>) {
         let Some(caches) = self.caches.get() else { return };
         let known = caches.realm_by_id(&event.realm_id);
-        if known.as_ref().is_none_or(|view| notices::is_on(&view.settings)) {
+        if let Some(request) = request {
+            self.notices.offer_for_request(event, request);
+        } else if known.as_ref().is_none_or(|view| notices::is_on(&view.settings)) {
             self.notices.offer(event);
         }
         if known.is_none_or(|view| storage::is_written(&view, event)) {

@@ -180,6 +180,12 @@ impl Core {
         if addressed.len() > 1 {
             return Err(SharingError::AmbiguousUser);
         }
+        if named.is_none()
+            && addressed.is_empty()
+            && keyraft_model::name_forms::has_other_forms(&name.to_lowercase())
+        {
+            addressed.extend(users::find_by_email(&self.store, &realm.id, name).await.map_err(Error::from)?);
+        }
         match (named, addressed.pop().map(|found| found.value.id)) {
             (Some(named), Some(id)) if named.user.id != id => Err(SharingError::AmbiguousUser),
             (None, Some(id)) => Ok(self.user(realm, &id).await?),

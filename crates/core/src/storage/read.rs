@@ -207,13 +207,27 @@ impl Core {
         })
     }
 
-    /// Resolves a lower-cased name to a user id. To prevent account enumeration by timing, the same query runs whether
-    /// or not it exists.
+    /// Resolves a lower-cased name to a user id. To prevent account enumeration by timing, the same queries run whether
+    /// or not it exists. The typed form comes first, so that two users with forms of one name can both sign in.
     async fn id_of(&self, realm: &RealmView, name: &str) -> Result<Option<UserId>, keyraft_store::Error> {
         let holders = users::names::holders(&self.store, &realm.id, [name, name]).await?;
-        Ok(match holders.of_email(name)[..] {
-            [only] if realm.login_with_email_allowed && name.contains('@') => Some(only.clone()),
-            _ => holders.of_username(name).cloned(),
+        let others = users::names::other_form_holders(&self.store, &realm.id, name).await?;
+
+        let may_be_email = realm.login_with_email_allowed && name.contains('@');
+        let by_email = if may_be_email { holders.of_email(name) } else { Vec::new() };
+        if let [only] = by_email[..] {
+            return Ok(Some(only.clone()));
+        }
+        // An address that several users share names none of them, and no holder of another form either.
+        let by_username = holders.of_username(name);
+        if by_username.is_some() || !by_email.is_empty() {
+            return Ok(by_username.cloned());
+        }
+
+        Ok(match (&others.of_email[..], &others.of_username[..]) {
+            ([only], _) if may_be_email => Some(only.clone()),
+            (_, [only]) => Some(only.clone()),
+            _ => None,
         })
     }
 

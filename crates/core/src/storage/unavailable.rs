@@ -176,8 +176,9 @@ impl Core {
         let realm_id = &realm.id;
         let id = self.caches.user_cache.named(realm_id, typed.to_owned())?;
         let found = self.user(realm, &id).await.ok().flatten()?;
-        let is_address = realm.login_with_email_allowed && found.user.email.as_deref() == Some(typed);
-        (is_address || found.user.username == typed).then_some(found)
+        let is_typed = |name: &str| keyraft_model::name_forms::is_same_name(name, typed);
+        let is_address = realm.login_with_email_allowed && found.user.email.as_deref().is_some_and(is_typed);
+        (is_address || is_typed(&found.user.username)).then_some(found)
     }
 
     /// The id of a client's service account from the disk cache.

@@ -323,6 +323,11 @@ impl From<UpstreamError> for TokenError {
 impl From<TokenError> for UpstreamError {
     fn from(error: TokenError) -> Self {
         match error {
+            TokenError::Refused(code)
+                if matches!(code.as_str(), "invalid_client" | "unauthorized_client") =>
+            {
+                invalid(format!("{WHAT} answered {code}; check the client ID and the client secret"))
+            }
             TokenError::Refused(code) => invalid(format!("{WHAT} answered {code}")),
             TokenError::Failed(error) => error,
         }

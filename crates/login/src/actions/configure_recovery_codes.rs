@@ -12,8 +12,8 @@ use keyraft_core::{
 };
 use keyraft_crypto::{digest, random};
 use keyraft_model::{
-    CredentialId, DurationMs, EventType, HasSettings as _, action_id,
-    credential_type::{OTP, RECOVERY_CODES, SMS, WEBAUTHN},
+    CredentialId, DurationMs, EventType, HasSettings as _, User, action_id,
+    credential_type::{OTP, RECOVERY_CODES, SMS, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
     realm_attribute,
     setting::action_config,
 };
@@ -32,7 +32,7 @@ use crate::{
 /// The note of the authentication session that holds the nonce.
 const NONCE: &str = "recovery-codes";
 
-/// The note of a login that offers the codes without requiring them.
+/// The note of a login that offers the codes without requiring them. It holds the type of the credential that they follow.
 const OFFERED: &str = "recovery-codes-offered";
 
 /// The time for which a nonce is remembered, so that replaying its form cannot restore used codes.
@@ -143,6 +143,12 @@ impl RequiredAction for ConfigureRecoveryCodes {
                     Some(label).filter(|label| !label.is_empty()),
                     cx.now,
                 );
+                // First, so that the codes never exist without the record.
+                if cx.auth_session.notes.get(OFFERED).is_some_and(|kind| kind == WEBAUTHN_PASSWORDLESS) {
+                    cx.core()
+                        .change_user(&cx.browser.realm, &user.user.id, User::mark_codes_as_backup)
+                        .await?;
+                }
                 cx.core().replace_credential(&cx.browser.realm, &user.user.id, &set).await?;
                 cx.event(EventType::UpdateCredential, None, &EVENT_DETAILS);
                 if form.has("logout-sessions") {
@@ -174,23 +180,36 @@ pub(super) async fn require_after_otp(cx: &mut AuthContext, user: &UserRecord) -
     cx.core().change_user(&cx.browser.realm, &user.user.id, recovery_codes::require_new_set).await
 }
 
-/// Offers recovery codes to a user who has just set up a second factor, if the realm says so and a flow accepts both.
+/// Offers recovery codes to a user who has just set up a second factor, if the realm says so and they can replace it.
 pub(super) async fn offer_after(cx: &mut AuthContext, kind: &str) -> Result<(), Error> {
     let realm = &cx.browser.realm;
     let alias = action_id::CONFIGURE_RECOVERY_CODES;
+    let can_replace = match kind {
+        OTP | WEBAUTHN | SMS => has_step_for(realm, kind) && has_step_for(realm, RECOVERY_CODES),
+        WEBAUTHN_PASSWORDLESS => is_passkey_needed(cx).await?,
+        _ => false,
+    };
     let is_wanted = realm.setting(realm_attribute::OFFER_RECOVERY_CODES)
-        && [OTP, WEBAUTHN, SMS].contains(&kind)
-        && has_step_for(realm, kind)
-        && has_step_for(realm, RECOVERY_CODES)
+        && can_replace
         && BuiltInAction::ConfigureRecoveryCodes.enabled_in(&realm.required_actions).is_some()
         && !second_factor::holds(cx, RECOVERY_CODES)
         && !cx.auth_session.pending_actions.iter().any(|pending| pending == alias);
     // Prevents a step-up bypass: the codes may reach a level that this login has not.
     if is_wanted && !Box::pin(second_factor::needs_step_up_to_enrol(cx, RECOVERY_CODES)).await? {
         cx.auth_session.pending_actions.push(alias.to_owned());
-        cx.auth_session.notes.insert(OFFERED.to_owned(), String::new());
+        cx.auth_session.notes.insert(OFFERED.to_owned(), kind.to_owned());
     }
     Ok(())
+}
+
+/// Whether the loss of a passkey could lock the user out, because a password reset or a requirement asks for a factor.
+async fn is_passkey_needed(cx: &AuthContext) -> Result<bool, Error> {
+    let realm = &cx.browser.realm;
+    if realm.reset_password_allowed && realm.setting(realm_attribute::SECOND_FACTOR_ON_RESET) {
+        return Ok(true);
+    }
+    let Some(user) = &cx.user else { return Ok(false) };
+    cx.core().requires_second_factor_anywhere(realm, user).await
 }
 
 /// Whether this login asks for an action only as an offer.

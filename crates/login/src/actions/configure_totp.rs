@@ -3,6 +3,8 @@
 //! The secret is derived from the tab and the user ([`crate::auth_session::Sealing::otp_secret`]), so every reload
 //! shows the same one, and the secret in the submitted form is ignored.
 
+pub(super) mod lost_app;
+
 use std::sync::Arc;
 
 use axum::response::Response;
@@ -14,12 +16,12 @@ use keyraft_crypto::{
     otp::{Otp, OtpAlgorithm, OtpKind, OtpParameters},
 };
 use keyraft_model::{
-    Credential, CredentialId, DurationMs, EventError, EventType, Realm, action_id, credential_type,
+    Credential, CredentialId, DurationMs, EventError, EventType, Realm, action_id, credential_type, digits,
 };
 use keyraft_realm::required_actions::BuiltInAction;
 use keyraft_web::Fields;
 
-use super::{ActionOutcome, RequiredAction, end_others, pages};
+use super::{ActionOutcome, Prepared, RequiredAction, end_others, pages};
 use crate::{auth_context::AuthContext, view::Notice};
 
 /// The time for which a setup is remembered, so that submitting the form twice creates one credential.
@@ -60,6 +62,30 @@ const EVENT_DETAILS: [(&str, &str); 2] =
 pub(super) struct ConfigureTotp;
 
 impl RequiredAction for ConfigureTotp {
+    fn prepare<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        _: BuiltInAction,
+        _: &'a UserRecord,
+    ) -> BoxFuture<'a, Result<Prepared, Error>> {
+        Box::pin(async move { lost_app::prepare(cx).await.map(|()| Prepared::Show) })
+    }
+
+    fn cancel<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        user: &'a UserRecord,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
+        Box::pin(async move {
+            if !lost_app::remove_ticked(cx, user, form).await? {
+                return Ok(ActionOutcome::Stale);
+            }
+            super::reload(cx, user).await?;
+            Ok(ActionOutcome::Completed)
+        })
+    }
+
     fn page(&self, cx: &AuthContext, _: BuiltInAction, user: &UserRecord, notice: &Notice) -> Response {
         pages::configure_totp(cx, user, notice)
     }
@@ -73,12 +99,7 @@ impl RequiredAction for ConfigureTotp {
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
         Box::pin(async move {
             let wrong = |key: &str| ActionOutcome::Retry(Notice::Field("totp", key.into(), Vec::new()));
-            let code: String = form
-                .get("totp")
-                .unwrap_or_default()
-                .chars()
-                .filter(|letter| !letter.is_whitespace())
-                .collect();
+            let code = digits::plain_code(form.get("totp").unwrap_or_default());
             if code.is_empty() {
                 return Ok(wrong("missingTotpMessage"));
             }
@@ -131,6 +152,7 @@ impl RequiredAction for ConfigureTotp {
                 cx.core().delete_credential(&owner, &realm, &user.user.id, &old.id).await?;
             }
             cx.credential_event(EventType::UpdateTotp, None, &EVENT_DETAILS);
+            lost_app::remove_ticked(cx, user, form).await?;
             super::configure_recovery_codes::require_after_otp(cx, user).await?;
             if form.has("logout-sessions") {
                 end_others(cx, user).await?;

@@ -129,7 +129,7 @@ async fn refusal(cx: &AuthContext, credential: &CredentialSummary) -> Result<Opt
 }
 
 /// Emits `REMOVE_CREDENTIAL` and, for an OTP, the legacy `REMOVE_TOTP`; with a reason, their errors.
-fn emit(cx: &AuthContext, credential: &CredentialSummary, reason: Option<&str>) {
+pub(super) fn emit(cx: &AuthContext, credential: &CredentialSummary, reason: Option<&str>) {
     let mut details =
         vec![ACTION_DETAIL, ("credential_type", &credential.kind), ("credential_id", credential.id.as_str())];
     details.extend(credential.user_label.as_deref().map(|label| ("credential_user_label", label)));

@@ -3,20 +3,20 @@
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use keyraft_core::UserRecord;
-use keyraft_model::{MultiAttributes, PageError};
+use keyraft_model::{MultiAttributes, PageError, credential_type};
 use keyraft_realm::{required_actions::BuiltInAction, user_profile::ProfileFault};
 use keyraft_web::{Fields, Messages, Page, layout};
 
 use crate::{
-    actions,
+    actions::{self, configure_totp::lost_app},
     auth_context::AuthContext,
     auth_session::FlowBinding,
     pages::{
-        ConfigureTotpPage, ProfileField, TermsPage, UpdatePasswordPage, UpdateProfilePage, VerifyEmailPage,
-        password_rules, qr_code,
+        ConfigureTotpPage, OtpCredential, ProfileField, TermsPage, UpdatePasswordPage, UpdateProfilePage,
+        VerifyEmailPage, password_rules, qr_code,
     },
     profile_form::{self, ProfileForm},
-    view::{Notice, client_name, error, frame, texts, unavailable},
+    view::{self, Notice, client_name, error, frame, texts, unavailable},
 };
 
 /// Renders the page of a required action.
@@ -27,7 +27,12 @@ pub(crate) fn page(cx: &AuthContext, action: BuiltInAction, notice: &Notice) -> 
     super::of(action).page(cx, action, user, notice)
 }
 
-pub(super) fn verify_email(cx: &AuthContext, user: &UserRecord, notice: &Notice) -> Response {
+pub(super) fn verify_email(
+    cx: &AuthContext,
+    user: &UserRecord,
+    notice: &Notice,
+    may_correct: bool,
+) -> Response {
     let t = texts(cx);
     let client = client_name(&cx.browser, &t);
     let frame = frame(cx, &t, &client);
@@ -47,6 +52,7 @@ pub(super) fn verify_email(cx: &AuthContext, user: &UserRecord, notice: &Notice)
         notice: banner,
         sent: cx.auth_session.sent_email.as_ref().map(|sent_email| sent_email.at),
         may_cancel: actions::is_cancellable(cx, BuiltInAction::VerifyEmail, user),
+        may_correct,
     };
     Page::new(&page, &t).into_response()
 }
@@ -68,11 +74,21 @@ pub(super) fn configure_totp(cx: &AuthContext, user: &UserRecord, notice: &Notic
     let [url, here] = [true, false]
         .map(|with_code| links.to("required-action", Some(BuiltInAction::ConfigureTotp.alias()), with_code));
     let may_cancel = actions::is_cancellable(cx, BuiltInAction::ConfigureTotp, user);
+    let is_offer = may_cancel && lost_app::is_offered(cx, BuiltInAction::ConfigureTotp);
+    let apps = lost_app::removable(cx);
+    let names: Vec<String> = apps.iter().map(|app| view::app_name(&t, app)).collect();
+    // Only a user who falls back on a recovery code has certainly lost their one app.
+    let is_lost = apps.len() == 1 && cx.proofs().contains(&credential_type::RECOVERY_CODES);
+    let removable = apps.iter().zip(&names);
+    let removable: Vec<_> =
+        removable.map(|(app, label)| OtpCredential { id: app.id.as_str(), label, chosen: is_lost }).collect();
+
     let banner = match notice {
         Notice::Field(_, key, _) => {
             let banner = layout::Notice::new(layout::Tone::Error, t.get(key).into_owned());
             Some(banner.id("input-error-otp-code"))
         }
+        _ if is_offer => Some(layout::Notice::new(layout::Tone::Info, t.get("otpReplaceLost"))),
         _ if may_cancel => None,
         _ => Some(layout::Notice::new(layout::Tone::Warning, t.get("configureTotpMessage"))),
     };
@@ -90,6 +106,8 @@ pub(super) fn configure_totp(cx: &AuthContext, user: &UserRecord, notice: &Notic
         username: &user.user.username,
         here: &here,
         is_manual: cx.wants_otp_key,
+        is_offer,
+        removable: &removable,
     };
     Page::new(&page, &t).into_response()
 }
@@ -137,6 +155,10 @@ pub(super) fn update_password(cx: &AuthContext, user: &UserRecord, notice: &Noti
             Some(layout::Notice::new(layout::Tone::Error, text).id(id))
         }
         Notice::Problem(key) => Some(layout::Notice::new(layout::Tone::Error, t.get(key))),
+        _ if cx.is_welcome() => Some(layout::Notice::new(
+            layout::Tone::Info,
+            t.with("welcomeChoosePassword", &[username]).into_owned(),
+        )),
         // A voluntary change needs no "you must change your password" warning.
         _ if may_cancel || cx.auth_session.link.is_some() => None,
         _ => Some(layout::Notice::new(layout::Tone::Warning, t.get("updatePasswordMessage"))),
@@ -172,7 +194,12 @@ pub(super) fn update_profile(
         profile_fields(cx, &t, submitted, faults, is_name_fixed)
     } else {
         let faults = actions::profile_faults(cx, user);
-        profile_fields(cx, &t, &values, &faults, is_name_fixed)
+        let mut fields = profile_fields(cx, &t, &values, &faults, is_name_fixed);
+        // Keycloak's themes open the form with its errors, and have no other way to mark what is wrong.
+        if !t.appearance().is_freemarker() && !t.appearance().is_keycloakify() {
+            fields.iter_mut().for_each(without_blame);
+        }
+        fields
     };
     if cx.browser.realm.profile().is_email_fixed(&values) {
         fields.retain(|field| field.name != "email");
@@ -188,6 +215,15 @@ pub(super) fn update_profile(
         may_cancel: actions::is_cancellable(cx, action, user),
     };
     Page::new(&page, &t).into_response()
+}
+
+/// Takes the error off a field that the user has not submitted yet. That of a stored value becomes a hint.
+fn without_blame(field: &mut ProfileField) {
+    if let Some(error) = field.error.take()
+        && !field.value.is_empty()
+    {
+        field.hint_after = Some(error);
+    }
 }
 
 /// Returns the profile fields that the user may view. The username is included only if it is editable.

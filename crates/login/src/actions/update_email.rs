@@ -14,10 +14,7 @@ use keyraft_core::{
     account::own_email::{self, EmailChange},
     identity::actor::Actor,
 };
-use keyraft_model::{
-    Conflict, EventType, MultiAttributes, User, action_id,
-    user_attribute::{EMAIL, PENDING_EMAIL},
-};
+use keyraft_model::{Conflict, EventType, MultiAttributes, action_id, user_attribute::EMAIL};
 use keyraft_realm::user_profile::ProfileFault;
 use keyraft_web::{Fields, Page, Tone, layout, page::redirect};
 
@@ -33,7 +30,7 @@ use crate::{
 pub(crate) use self::link::follow;
 
 fn pending(user: &UserRecord) -> Option<&str> {
-    user.user.attribute(PENDING_EMAIL).filter(|address| !address.is_empty())
+    own_email::pending(&user.user)
 }
 
 /// Adds the action to the due ones if an address is pending. It postpones `VERIFY_EMAIL`, because the old address may be
@@ -206,10 +203,7 @@ fn faults_of(error: Error) -> Result<Vec<ProfileFault>, Error> {
 
 /// Removes the pending address, which voids its links, and continues the login.
 async fn discard(cx: &mut AuthContext, user: &UserRecord) -> Result<ActionOutcome, Error> {
-    let remove = |user: &mut User| {
-        user.attributes.shift_remove(PENDING_EMAIL);
-    };
-    cx.core().change_user(&cx.browser.realm, &user.user.id, remove).await?;
+    cx.core().set_pending_email(&cx.browser.realm, &user.user.id, None).await?;
     if super::is_cancellable(cx, BuiltInAction::UpdateEmail, user) {
         cx.auth_session.action_status = Some("cancelled".to_owned());
     }

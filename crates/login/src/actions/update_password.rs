@@ -122,6 +122,7 @@ impl RequiredAction for UpdatePassword {
                 cx.core().sessions.take_once(key, REPLAY_WINDOW).await?;
             }
             cx.credential_event(EventType::UpdatePassword, None, &EVENT_DETAILS);
+            cx.note_first_password();
             if form.has("logout-sessions") || is_themed_reset(cx) {
                 end_others(cx, user).await?;
                 // An intruder who knew the old password could have made a key.

@@ -15,6 +15,7 @@ use keyraft_web::Fields;
 
 use super::{ActionOutcome, BuiltInAction, Prepared, RequiredAction, pages};
 use crate::{
+    address_change::AddressChange,
     auth_context::AuthContext,
     authenticators::email_step,
     profile_form,
@@ -86,58 +87,103 @@ impl RequiredAction for UpdateProfile {
         user: &'a UserRecord,
         form: &'a Fields,
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
-        Box::pin(async move {
-            let realm = cx.browser.realm.clone();
-            let form = &super::pages::from_theme(cx, form);
-            let apply_form = |stored: &MultiAttributes| profile_form::read(realm.profile(), stored, form);
-            let shown = apply_form(&user_profile::values_of(&user.user));
-            let faults = match check(cx, user, &shown) {
-                Ok(values) if cx.is_customers_login(EMAIL_FACTOR) => rename_faults(&user.user, &values),
-                Ok(_) => Vec::new(),
-                Err(faults) => faults,
-            };
-            if !faults.is_empty() {
-                return Ok(ActionOutcome::Retry(Notice::Profile(shown, faults)));
-            }
-            let changes_address =
-                shown.get("email").and_then(|values| values.first()) != user.user.email.as_ref();
-            if changes_address && email_step::address_needs_step_up(cx).await? {
-                return Ok(ActionOutcome::Retry(Notice::Profile(
-                    shown,
-                    vec![taken("email", "acrNotFulfilled")],
-                )));
-            }
-            if !cx.take_link().await? {
-                return Ok(ActionOutcome::Stale);
-            }
-            let scopes = cx.scope_names();
-            let owner = keyraft_core::identity::actor::Actor::user(&realm.id, &user.user.id);
-            let faults = match cx
-                .core()
-                .update_own_profile(&owner, &realm, &user.user.id, &scopes, apply_form)
-                .await
-            {
-                Ok(()) => {
-                    let changes = user_profile::changes(&user_profile::values_of(&user.user), &shown);
-                    let changes = changes.iter().map(|(name, text)| (name.as_str(), text.as_str()));
-                    let details = [("context", "UPDATE_PROFILE"), ("custom_required_action", action.alias())];
-                    cx.event(
-                        EventType::UpdateProfile,
-                        None,
-                        &details.into_iter().chain(changes).collect::<Vec<_>>(),
-                    );
-                    confirm_first_email(cx, user, &shown).await?;
-                    return Ok(ActionOutcome::Completed);
-                }
-                Err(Error::Profile(faults)) => faults,
-                Err(Error::Conflict { what: Conflict::Username, .. }) => {
-                    vec![taken("username", "usernameExistsMessage")]
-                }
-                Err(Error::Conflict { .. }) => vec![taken("email", "emailExistsMessage")],
-                Err(error) => return Err(error),
-            };
-            Ok(ActionOutcome::Retry(Notice::Profile(shown, faults)))
-        })
+        Box::pin(submit(cx, action, user, form))
+    }
+}
+
+/// Validates and saves the form.
+async fn submit(
+    cx: &mut AuthContext,
+    action: BuiltInAction,
+    user: &UserRecord,
+    form: &Fields,
+) -> Result<ActionOutcome, Error> {
+    let realm = cx.browser.realm.clone();
+    let form = &pages::from_theme(cx, form);
+    let stored = user_profile::values_of(&user.user);
+    let shown = profile_form::read(realm.profile(), &stored, form);
+    let retry = |faults| Ok(ActionOutcome::Retry(Notice::Profile(shown.clone(), faults)));
+
+    let checked = match check(cx, user, &shown) {
+        Ok(checked) => checked,
+        Err(faults) => return retry(faults),
+    };
+    if cx.is_customers_login(EMAIL_FACTOR) {
+        let faults = rename_faults(&user.user, &checked);
+        if !faults.is_empty() {
+            return retry(faults);
+        }
+    }
+    let changes_address = shown.get("email").and_then(|values| values.first()) != user.user.email.as_ref();
+    if changes_address && email_step::address_needs_step_up(cx).await? {
+        return retry(vec![taken("email", "acrNotFulfilled")]);
+    }
+    if !cx.take_link().await? {
+        return Ok(ActionOutcome::Stale);
+    }
+
+    let pending = own_email::address_to_confirm(&realm, &user.user, &checked);
+    if let Some(address) = &pending
+        && let Err(error) = Box::pin(request_address(cx, user, &shown, address)).await
+    {
+        return retry(faults_of(error)?);
+    }
+    let apply_form = |stored: &MultiAttributes| {
+        let submitted = profile_form::read(realm.profile(), stored, form);
+        if pending.is_some() { own_email::with_stored_address(stored, submitted) } else { submitted }
+    };
+    let scopes = cx.scope_names();
+    let owner = keyraft_core::identity::actor::Actor::user(&realm.id, &user.user.id);
+    if let Err(error) = cx.core().update_own_profile(&owner, &realm, &user.user.id, &scopes, apply_form).await
+    {
+        return retry(faults_of(error)?);
+    }
+
+    let saved = apply_form(&stored);
+    let changes = user_profile::changes(&stored, &saved);
+    let changes = changes.iter().map(|(name, text)| (name.as_str(), text.as_str()));
+    let details = [("context", "UPDATE_PROFILE"), ("custom_required_action", action.alias())];
+    cx.event(EventType::UpdateProfile, None, &details.into_iter().chain(changes).collect::<Vec<_>>());
+    confirm_first_email(cx, user, &saved).await?;
+
+    let Some(address) = &pending else { return Ok(ActionOutcome::Completed) };
+    super::complete(cx, action, user).await?;
+    cx.save_auth_session();
+    let next = cx.url("required-action", None, false);
+    let page = view::link_sent(cx, "emailChangePending", address, Some(&next));
+    Ok(ActionOutcome::Respond(Box::new(cx.with_cookies(page))))
+}
+
+/// Sends the link that confirms the address in a form, unless another user has one of its names.
+async fn request_address(
+    cx: &AuthContext,
+    user: &UserRecord,
+    submitted: &MultiAttributes,
+    address: &str,
+) -> Result<(), Error> {
+    let realm = &cx.browser.realm;
+    cx.core().is_free(realm, submitted, Some(&user.user.id)).await?;
+
+    let change = AddressChange {
+        realm,
+        origin: &cx.browser.origin,
+        locales: &view::locales_of(cx, user),
+        client_id: &cx.request.client_id,
+        user: &user.user,
+        address,
+    };
+    change.request(cx.core()).await?.map_err(|fault| Error::Profile(vec![fault]))
+}
+
+/// Returns the validation errors that an error of the change stands for, or else the error.
+fn faults_of(error: Error) -> Result<Vec<ProfileFault>, Error> {
+    match error {
+        Error::Profile(faults) => Ok(faults),
+        Error::Conflict { what: Conflict::Username, .. } => {
+            Ok(vec![taken("username", "usernameExistsMessage")])
+        }
+        Error::Conflict { .. } => Ok(vec![taken("email", "emailExistsMessage")]),
+        error => Err(error),
     }
 }
 

@@ -2,6 +2,8 @@
 //!
 //! The email is sent when the page is first shown, not on reloads. It can be resent after a cooldown.
 
+mod wrong_address;
+
 use axum::response::Response;
 use futures::future::BoxFuture;
 use http::StatusCode;
@@ -40,21 +42,29 @@ impl RequiredAction for VerifyEmail {
     }
 
     fn page(&self, cx: &AuthContext, _: BuiltInAction, user: &UserRecord, notice: &Notice) -> Response {
-        pages::verify_email(cx, user, notice)
+        pages::verify_email(cx, user, notice, wrong_address::correction(cx, user).is_some())
     }
 
-    /// Handles the form, which sends or resends the email.
+    /// Handles the form, which sends or resends the email, or corrects the address.
     fn submit<'a>(
         &'a self,
         cx: &'a mut AuthContext,
         _: BuiltInAction,
         user: &'a UserRecord,
-        _: &'a Fields,
+        form: &'a Fields,
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
         Box::pin(async move {
             if !needs_link(cx, user) {
                 return Ok(ActionOutcome::Completed);
             }
+            if form.has(wrong_address::BUTTON) {
+                let Some(correction) = wrong_address::correction(cx, user) else {
+                    return Ok(ActionOutcome::Retry(Notice::Due));
+                };
+                let page = Box::pin(wrong_address::correct(cx, user, correction)).await?;
+                return Ok(ActionOutcome::Respond(Box::new(page)));
+            }
+
             let address = user.user.email.clone().unwrap_or_default();
             if let Some(sent_email) =
                 cx.auth_session.sent_email.as_ref().filter(|sent_email| sent_email.to == address)

@@ -1,7 +1,8 @@
 //! The events of a login, with Keycloak's types and details.
 
-use keyraft_core::{UserRecord, auth::migrated::public_sid};
+use keyraft_core::{UserRecord, auth::migrated::public_sid, services::events::UserRequest};
 use keyraft_model::{Attributes, Event, EventError, EventType};
+use keyraft_web::device;
 
 use super::AuthContext;
 
@@ -12,6 +13,8 @@ impl AuthContext {
     }
 
     /// Emits an event about a user who may not be authenticated yet.
+    ///
+    /// For a change of the account, `user` must be the record from before it, which decides who gets an email.
     pub(crate) fn event_about(
         &self,
         user: Option<&UserRecord>,
@@ -20,7 +23,19 @@ impl AuthContext {
         details: &[(&str, &str)],
     ) {
         let event = self.build_event(user, kind, error, details);
-        self.core().events.emit(&self.core().with_directory_reason(&self.browser.realm, event));
+        let realm = &self.browser.realm;
+        let event = self.core().with_directory_reason(realm, event);
+        let Some(before) = user else { return self.core().events.emit(&event) };
+
+        let origin = &self.browser.origin;
+        let request = UserRequest {
+            realm,
+            before,
+            browser: device::browser_name(origin.user_agent.as_ref()),
+            issuer: origin.issuer(&realm.settings),
+            is_voluntary: self.request.action.is_some(),
+        };
+        self.core().events.emit_for_request(&event, &request);
     }
 
     /// Emits the two events of a credential change: the legacy one for its type, and `UPDATE_CREDENTIAL`.

@@ -267,20 +267,6 @@ impl AuthContext {
         }
     }
 
-    /// Whether a reset or registration has run in place of a browser flow that the client has for itself.
-    ///
-    /// Those two flows are the same for all clients, so they cannot have what this one demands, such as a role.
-    pub(crate) fn has_skipped_flow_of_client(&self) -> bool {
-        let is_shared_flow =
-            matches!(self.auth_session.binding, FlowBinding::ResetCredentials | FlowBinding::Registration);
-        // The flow that a client policy selects is guarded by its level instead.
-        let overrides = &self.browser.client.client.authentication_flow_binding_overrides;
-        let has_own_flow = overrides.get("browser").is_some_and(|id| !id.is_empty());
-        is_shared_flow
-            && has_own_flow
-            && self.browser_flow_alias() != self.browser.realm.browser_flow.as_str()
-    }
-
     /// The alias of the browser flow, which a client policy or the client can override.
     pub(crate) fn browser_flow_alias(&self) -> Cow<'_, str> {
         let realm = &self.browser.realm;

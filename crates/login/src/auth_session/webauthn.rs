@@ -4,7 +4,7 @@
 //! browser tab and a purpose. The caller makes it single-use.
 
 use keyraft_crypto::{digest, encoding, random};
-use keyraft_model::{RealmId, UnixMs, text};
+use keyraft_model::{RealmId, UnixMs, name_forms};
 
 use super::{ClientRef, Sealing, TabRef, aad, tab_aad};
 
@@ -57,7 +57,7 @@ impl Sealing {
     ///
     /// Prevents user enumeration: they are the same on every node and every visit (WebAuthn section 14.6.2).
     pub(crate) fn decoy_credential_ids(&self, realm: &RealmId, kind: &str, username: &str) -> Vec<String> {
-        let username = text::lower(username.trim());
+        let username = name_forms::comparable(username.trim());
         let hash = |parts: [&str; 2]| {
             let data = aad(&["webauthn-decoy", realm.as_str(), kind, &username, parts[0], parts[1]]);
             self.keys.current().keyed_hash(&data)

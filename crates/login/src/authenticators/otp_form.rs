@@ -89,14 +89,13 @@ impl Form for OtpForm {
 
 fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
     let stored = cx.credentials.as_deref().unwrap_or_default();
-    let devices = stored.iter().filter(|credential| credential.kind == credential_type::OTP).enumerate();
-    let mut credentials: Vec<_> = devices
-        .map(|(index, credential)| OtpCredential {
-            id: credential.id.as_str(),
-            label: credential.user_label.as_deref().filter(|label| !label.is_empty()).unwrap_or("#"),
-            chosen: index == 0,
-        })
+    let apps: Vec<_> = stored.iter().filter(|credential| credential.kind == credential_type::OTP).collect();
+    let names: Vec<String> = apps.iter().map(|app| view::app_name(form.t, app)).collect();
+    let named = apps.iter().zip(&names).enumerate();
+    let mut credentials: Vec<_> = named
+        .map(|(index, (app, label))| OtpCredential { id: app.id.as_str(), label, chosen: index == 0 })
         .collect();
+
     // Prevents user enumeration: a device id would show that the typed username exists.
     if cx.is_unauthenticated() && credentials.len() <= 1 {
         credentials = vec![OtpCredential { id: "", label: "", chosen: true }];

@@ -38,10 +38,12 @@ pub(super) fn page(
     cx.with_cookies(view::error(cx, status, key))
 }
 
-/// Renders the page for a user whom a customer's provider may not sign in.
-pub(super) fn outside_organization(cx: &AuthContext, alias: &str, cause: &str) -> Response {
+/// Renders the page for a user whom a customer's provider may not sign in. The event has one error for every
+/// cause, and the page says `shown`.
+pub(super) fn outside_organization(cx: &AuthContext, alias: &str, shown: PageError, cause: &str) -> Response {
     let reason = format!("{}: {cause}", RefusalReason::OutsideOrganization);
-    page(cx, alias, StatusCode::FORBIDDEN, PageError::EmailOutsideOrganization, &reason)
+    emit(cx, alias, EventError::Page(PageError::EmailOutsideOrganization), &reason);
+    cx.with_cookies(view::error(cx, StatusCode::FORBIDDEN, shown))
 }
 
 /// Renders the page for a sign-in through a customer's provider that the login's browser flow cannot lead to.

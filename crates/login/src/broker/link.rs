@@ -77,8 +77,9 @@ impl AuthContext {
         let core = self.core();
         let realm = &self.browser.realm;
         let id = &user.user.id;
-        let Ok(identity) = &customer::confine(realm, provider, identity.clone()) else {
-            return Ok(Err(PageError::EmailOutsideOrganization));
+        let identity = &match customer::confine(realm, provider, identity.clone()) {
+            Ok(identity) => identity,
+            Err(cause) => return Ok(Err(cause.page_error())),
         };
         let is_new = core.brokered_user(realm, &provider.alias, &identity.subject).await?.is_none();
         if is_new {
@@ -88,7 +89,7 @@ impl AuthContext {
                 // The lookup below decides: the link stands if only the provider's email address is taken.
                 Ok(_) | Err(Error::Conflict { .. }) => {}
                 Err(Error::Invalid { .. }) if provider.is_from_customer() => {
-                    return Ok(Err(PageError::EmailOutsideOrganization));
+                    return Ok(Err(PageError::ProviderNotForAccount));
                 }
                 Err(error) => return Err(error),
             }

@@ -41,7 +41,12 @@ impl AuthContext {
         let identity = match customer::confine(&realm, provider, identity) {
             Ok(identity) => identity,
             Err(cause) => {
-                return Ok(failure::outside_organization(self, &provider.alias, &cause.to_string()));
+                return Ok(failure::outside_organization(
+                    self,
+                    &provider.alias,
+                    cause.page_error(),
+                    &cause.to_string(),
+                ));
             }
         };
         let linked = match self.core().brokered_user(&realm, &provider.alias, &identity.subject).await? {
@@ -53,7 +58,12 @@ impl AuthContext {
             && !self.core().is_in_reach_of(&realm, provider, user).await?
         {
             let cause = "the account has admin permissions, or an address outside the organization's domains";
-            return Ok(failure::outside_organization(self, &provider.alias, cause));
+            return Ok(failure::outside_organization(
+                self,
+                &provider.alias,
+                PageError::ProviderNotForAccount,
+                cause,
+            ));
         }
         self.discard_brokered().await;
         self.enter(FlowBinding::SignIn);

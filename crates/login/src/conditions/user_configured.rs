@@ -1,5 +1,7 @@
 //! `conditional-user-configured`: holds if the user has set up the other steps of the sub-flow.
 
+use keyraft_realm::flows::providers::Authenticator;
+
 use crate::flow::{
     Context,
     tree::{Node, NodeId},
@@ -15,8 +17,14 @@ pub(super) fn holds(condition: NodeId, context: &Context<'_>) -> bool {
     let is_configured =
         |node: &&Node<'_>| node.provider.is_none_or(|provider| context.is_configured(provider));
     if required.is_empty() && !alternatives.is_empty() {
-        alternatives.iter().any(is_configured)
+        alternatives.iter().any(|node| is_configured(node) && !is_only_backup(node, context))
     } else {
         required.iter().all(is_configured)
     }
+}
+
+/// Whether a step asks for recovery codes that the user has saved only for the loss of a passkey.
+fn is_only_backup(step: &Node<'_>, context: &Context<'_>) -> bool {
+    step.authenticator() == Some(Authenticator::RecoveryCodeForm)
+        && context.facts.user.is_some_and(|record| record.user.has_codes_as_backup())
 }

@@ -5,6 +5,8 @@ use keyraft_crypto::encoding;
 use keyraft_web::{Frame, Html, LoginPage, Messages, Notice, PageContext};
 use serde_json::json;
 
+use super::OtpCredential;
+
 /// Shows the secret for an authenticator app and prompts for its first OTP.
 #[derive(Template)]
 #[template(path = "login/configure_totp.html")]
@@ -35,6 +37,10 @@ pub struct ConfigureTotpPage<'a> {
     pub here: &'a str,
     /// Whether a theme should show the key instead of the QR code. The built-in page shows both.
     pub is_manual: bool,
+    /// Whether a password reset offers the set-up, which the user may put off.
+    pub is_offer: bool,
+    /// The apps that the user may remove, because they may have lost them.
+    pub removable: &'a [OtpCredential<'a>],
 }
 
 keyraft_model::redacted_debug!(ConfigureTotpPage<'_>);

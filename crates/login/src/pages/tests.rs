@@ -227,6 +227,7 @@ fn samples_in(frame: &Frame<'_>) -> Vec<(&'static str, String)> {
         notice: None,
         sent: Some(UnixMs(1_795_513_267_000)),
         may_cancel: true,
+        may_correct: true,
     };
     let key = "otpauth://totp/Example:alice?secret=KBZEYULOJI3E2R3BNQ4UIODJIVUFCN2W&digits=6&algorithm=SHA1\
                &issuer=Example&period=30";
@@ -243,6 +244,8 @@ fn samples_in(frame: &Frame<'_>) -> Vec<(&'static str, String)> {
         username: "alice",
         here: &action,
         is_manual: false,
+        is_offer: true,
+        removable: &[OtpCredential { id: "0d4b", label: "Phone", chosen: true }],
         may_cancel: true,
     };
     let confirm_heading = t.get("confirmExecutionOfActions");

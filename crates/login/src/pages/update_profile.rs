@@ -86,7 +86,7 @@ pub struct ProfileField {
     pub label: String,
     /// The stored or submitted value.
     pub value: String,
-    /// The type of an `<input>`, such as `text`, `email` or `date`.
+    /// The kind of value of an `<input>`, such as `text`, `email` or `date`.
     pub kind: &'static str,
     /// Whether it must be filled.
     pub required: bool,
@@ -117,6 +117,18 @@ impl ProfileField {
     pub fn text(name: &str, label: &str, value: &str) -> Self {
         let kind = if name == "email" { "email" } else { "text" };
         Self { name: name.into(), label: label.into(), value: value.into(), kind, ..Self::default() }
+    }
+
+    /// Whether the field takes an email address.
+    pub fn is_email(&self) -> bool {
+        self.kind == "email"
+    }
+
+    /// Returns the value of the HTML `type` attribute.
+    ///
+    /// It is never `email`: Chromium would submit `straße.example` as `strasse.example`, and refuse `jürgen@example.com`.
+    pub fn input_type(&self) -> &'static str {
+        if self.is_email() { "text" } else { self.kind }
     }
 
     /// Returns the value of the HTML `autocomplete` attribute.

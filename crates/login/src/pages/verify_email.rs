@@ -23,6 +23,8 @@ pub struct VerifyEmailPage<'a> {
     pub sent: Option<UnixMs>,
     /// Whether the client requested the action, so that the user may cancel it.
     pub may_cancel: bool,
+    /// Whether the user may correct the address themselves.
+    pub may_correct: bool,
 }
 
 impl VerifyEmailPage<'_> {

@@ -2,7 +2,7 @@
 
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderValue, StatusCode, header};
-use keyraft_core::{ClientView, Error, RealmView};
+use keyraft_core::{ClientView, Error, RealmView, auth::action_tokens::ActionToken};
 use keyraft_model::{PageError, RefusalReason, UnixMs};
 use keyraft_web::{
     Frame, Messages, Page, RequestId, RequestOrigin,
@@ -14,8 +14,8 @@ use keyraft_wire::oauth::redirect_uri;
 
 use super::{client_name, frame, texts};
 use crate::{
-    auth_context::AuthContext, browser_request::BrowserRequest, custom_steps::StepRejection, error_pages,
-    login::Login, pages::ExpiredPage, protocol::BrowserContext,
+    action_link::Mishap, auth_context::AuthContext, browser_request::BrowserRequest,
+    custom_steps::StepRejection, error_pages, login::Login, pages::ExpiredPage, protocol::BrowserContext,
 };
 
 /// Renders an error of a login in progress. The restart link keeps the client's request.
@@ -233,14 +233,41 @@ pub(crate) fn error_at(req: &BrowserRequest, status: StatusCode, key: PageError)
     plain(req, status, key, None, None)
 }
 
-/// Like [`error_at`], in the theme of the client and with a link back to it.
-pub(crate) fn error_with_back_link(
+/// Renders the refusal of an emailed link, in the theme of its client.
+pub(crate) fn link_error_at(
     req: &BrowserRequest,
-    status: StatusCode,
-    key: PageError,
+    mishap: Mishap,
+    token: Option<&ActionToken>,
     client: Option<&ClientView>,
 ) -> Response {
-    plain(req, status, key, client, None)
+    let key = mishap.error(token).as_str();
+    let t = error_pages::texts_of_client(&req.realm_request(), &req.query, client);
+    let frame =
+        Frame::of_realm(&t, &req.realm.settings, &req.origin.root).about(client.map(|view| &view.client));
+    let back = client.and_then(|client| home(client, &req.realm, &req.origin));
+    let explanation = mishap.explain(&t, &req.realm, token);
+
+    let client_id = req.query.filled("client_id").map(str::to_owned);
+    let page = ErrorPage {
+        t: &t,
+        frame: &frame,
+        sentence: &t.get(key),
+        advice: explanation.advice.as_deref(),
+        cause: ErrorCause { client_id, ..ErrorCause::new(key, "") },
+        id: RequestId::current(),
+        at: req.origin.at,
+        back: back.as_deref(),
+        restart: explanation.restart.as_deref(),
+    };
+    page.respond(&req.headers, StatusCode::BAD_REQUEST)
+}
+
+/// Like [`link_error_at`], for a link that has reached its login.
+pub(crate) fn link_error(cx: &AuthContext, mishap: Mishap, token: &ActionToken) -> Response {
+    let key = mishap.error(Some(token)).as_str();
+    let t = texts(cx);
+    let explanation = mishap.explain(&t, &cx.browser.realm, Some(token));
+    page(cx, &t, StatusCode::BAD_REQUEST, cause(cx, key, ""), &t.get(key), explanation.advice.as_deref())
 }
 
 /// Returns the client's home URL, if it has one.

@@ -18,7 +18,11 @@ pub(crate) enum Confirmation<'a> {
     /// Accepting the invitation of the new user with this username.
     Welcome(&'a str),
     /// Asking for a new invitation.
-    Renewal,
+    NewInvitation,
+    /// Asking for a new verification link to this email address.
+    NewLink(&'a str),
+    /// Asking for a link that sets the first password.
+    FirstPassword,
     /// Joining the organization with this name.
     Membership(&'a str),
     /// Linking the account with this username at the identity provider with this name.
@@ -44,7 +48,13 @@ pub(crate) fn confirm_link(cx: &AuthContext, what: Confirmation<'_>, href: &str)
             let detail = t.with("welcomeUsername", &[username]).into_owned();
             (t.with("welcomeSubject", &[cx.browser.realm.title()]), Some(detail), Vec::new())
         }
-        Confirmation::Renewal => {
+        Confirmation::NewLink(address) => {
+            (t.get("linkExpiredTitle"), Some(t.with("linkRenewTo", &[address]).into_owned()), Vec::new())
+        }
+        Confirmation::FirstPassword => {
+            (t.get("emailVerifiedMessageHeader"), Some(t.get("linkForPassword").into_owned()), Vec::new())
+        }
+        Confirmation::NewInvitation => {
             (t.get("welcomeExpiredTitle"), Some(t.get("welcomeRenew").into_owned()), Vec::new())
         }
         Confirmation::Membership(organization) => {
@@ -83,6 +93,24 @@ pub(crate) fn invitation_sent(cx: &AuthContext) -> Response {
         detail: Some(&detail),
         notice: None,
         next: None,
+        other: None,
+    };
+    Page::new(&page, &t).into_response()
+}
+
+/// Renders the page that says that a link is on its way to `address`. `next` continues the login without it.
+pub(crate) fn link_sent(cx: &AuthContext, detail_key: &str, address: &str, next: Option<&str>) -> Response {
+    let t = texts(cx);
+    let client = client_name(&cx.browser, &t);
+    let frame = frame(cx, &t, &client);
+    let text = t.get("doContinue");
+    let page = InfoPage {
+        t: &t,
+        frame: &frame,
+        heading: &t.get("emailLinkTitle"),
+        detail: Some(&t.with(detail_key, &[address])),
+        notice: None,
+        next: next.map(|href| Link { text: &text, href }),
         other: None,
     };
     Page::new(&page, &t).into_response()
@@ -137,10 +165,10 @@ pub(crate) fn handover_warning(cx: &AuthContext, keep: Option<&str>, accept: &st
     let page = InfoPage {
         t: &t,
         frame: &frame,
-        heading: &t.get("deleteCredentialConfirm"),
+        heading: &t.get("handoverTitle"),
         detail: Some(&t.get("handoverWarning")),
         notice: None,
-        next: Some(Link { text: &t.get("doContinue"), href: accept }),
+        next: Some(Link { text: &t.get("handoverAccept"), href: accept }),
         other: Some(Link { text: &t.get("doLogIn"), href: keep.unwrap_or(&account) }),
     };
     Page::new(&page, &t).into_response()

@@ -1,8 +1,8 @@
 //! The parts that the pages of a flow's steps share, and the page that lists a step's alternatives.
 
 use axum::response::{IntoResponse as _, Response};
-use keyraft_model::{FlowId, PageError, client_attribute};
-use keyraft_web::{Frame, Html, Messages, Page, layout};
+use keyraft_model::{CredentialSummary, FlowId, PageError, UnixMs, client_attribute};
+use keyraft_web::{Frame, Html, Messages, Page, layout, time};
 
 use super::{Notice, client_link, client_name, frame, texts};
 use crate::{
@@ -125,6 +125,14 @@ fn to_page_notice<'a>(
             key(layout::Tone::Info, "reauthenticate")
         }
         Notice::None | Notice::Due | Notice::Field(..) | Notice::Profile(..) | Notice::Wait(_) => None,
+    }
+}
+
+/// Returns the name that the user gave an authenticator app, or else the time at which they added it.
+pub(crate) fn app_name(t: &Messages, app: &CredentialSummary) -> String {
+    match app.user_label.as_deref() {
+        Some(label) if !label.is_empty() => label.to_owned(),
+        _ => t.with("accountAddedAt", &[&time::minute(UnixMs(app.created_date))]).into_owned(),
     }
 }
 

@@ -125,8 +125,9 @@ fn domains(
         if !is_domain(&name) {
             return Err(invalid("domains", format!("Invalid domain format: {name}")));
         }
+        let holder = view.organizations.find_by_domain(&name).filter(|other| other.id != organization.id);
         if let Some(other) =
-            view.organizations.find_by_domain(&name).filter(|other| other.id != organization.id)
+            holder.or_else(|| view.organizations.holder_of_other_form(&organization.id, &name))
         {
             let other = &other.name;
             let realm = &view.name;

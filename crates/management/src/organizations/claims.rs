@@ -257,6 +257,9 @@ impl Administration<'_> {
         if !is_domain(name) || name.to_lowercase() != name {
             return Err(refused(SelfServiceFault::InvalidDomain, format!("Invalid domain format: {name}")));
         }
+        if view.organizations.holder_of_other_form(&organization.id, name).is_some() {
+            return Err(taken());
+        }
         self.add_claimed_domain(actor, view, organization, name, None).await
     }
 

@@ -9,7 +9,7 @@ use keyraft_core::{
     auth::new_user::{NewUser, UserOrigin},
     identity::audit::Audit,
 };
-use keyraft_model::{Credential, OperationType, RealmId, text};
+use keyraft_model::{Credential, OperationType, RealmId, name_forms, text};
 use keyraft_realm::federation;
 use keyraft_store::users::names;
 use tokio::time::Instant;
@@ -41,11 +41,15 @@ pub(super) async fn find_free_names(core: &Core, realm: &RealmId, items: &mut [I
     // The database refuses a statement with a NUL character.
     let all: Vec<_> = of_rows.iter().flatten().map(String::as_str).collect();
     let (invalid, all): (Vec<_>, Vec<_>) = all.into_iter().partition(|name| name.contains('\0'));
-    let mut taken: HashSet<_> =
-        names::taken(&core.store, realm, &all).await?.into_iter().chain(invalid).collect();
+    let mut taken: HashSet<_> = names::taken(&core.store, realm, &all)
+        .await?
+        .into_iter()
+        .chain(invalid)
+        .map(name_forms::comparable)
+        .collect();
     for (item, names) in items.iter_mut().zip(&of_rows) {
-        item.has_free_names = names.iter().all(|name| !taken.contains(name.as_str()));
-        taken.extend(names.iter().map(String::as_str));
+        item.has_free_names = names.iter().all(|name| !taken.contains(&name_forms::comparable(name)));
+        taken.extend(names.iter().map(String::as_str).map(name_forms::comparable));
     }
     Ok(())
 }

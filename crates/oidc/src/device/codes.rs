@@ -3,7 +3,7 @@
 use keyraft_cluster::command::HandleHash;
 use keyraft_cluster::handle;
 use keyraft_crypto::{digest, encoding, random};
-use keyraft_model::{RealmId, UnixMs};
+use keyraft_model::{RealmId, UnixMs, digits};
 
 /// Only consonants, so that a code spells no word (RFC 8628 section 6.1).
 const LETTERS: &[u8; 20] = b"BCDFGHJKLMNPQRSTVWXZ";
@@ -18,6 +18,7 @@ pub(super) fn new_user_code() -> String {
 
 /// Returns the hash under which the cluster stores a user code, ignoring case and dashes.
 pub(super) fn user_code_hash(typed: &str) -> HandleHash {
+    let typed = digits::plain_code(typed);
     let letters = typed.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_uppercase());
     digest::sha256(letters.collect::<String>().as_bytes())
 }

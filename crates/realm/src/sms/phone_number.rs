@@ -2,13 +2,11 @@
 
 use std::ops::RangeInclusive;
 
-use keyraft_model::{Credential, CredentialId, UnixMs, credential_type};
+use keyraft_model::{Credential, CredentialId, UnixMs, credential_type, digits};
 use serde_json::{Value, json};
 
 /// The number of digits, with the country code.
 const DIGITS: RangeInclusive<usize> = 7..=15;
-/// The zeros of the scripts that keyboards write digits in: Latin, Arabic, Persian, Devanagari, Thai and full width.
-const ZEROS: [char; 6] = ['0', '\u{660}', '\u{6f0}', '\u{966}', '\u{e50}', '\u{ff10}'];
 /// The field of `credentialData` that holds the number.
 const FIELD: &str = "mobileNumber";
 
@@ -27,8 +25,8 @@ impl PhoneNumber {
         if typed.chars().nth(Self::MAX_INPUT).is_some() {
             return None;
         }
-        let compact: String =
-            typed.replace("(0)", "").chars().filter(|letter| !is_separator(*letter)).map(to_ascii).collect();
+        let plain = digits::plain_code(typed).replace("(0)", "");
+        let compact: String = plain.chars().filter(|letter| !is_separator(*letter)).collect();
         let number = if let Some(digits) = compact.strip_prefix('+').or_else(|| compact.strip_prefix("00")) {
             format!("+{digits}")
         } else {
@@ -84,15 +82,9 @@ pub(super) fn is_international(text: &str, count: RangeInclusive<usize>) -> bool
     })
 }
 
-/// Includes dashes, and the invisible direction marks that address books put around a copied number.
+/// Includes the typographic dashes of a copied number.
 fn is_separator(letter: char) -> bool {
-    letter.is_whitespace()
-        || matches!(letter, '-' | '.' | '/' | '(' | ')' | '\u{200e}'..='\u{2015}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-}
-
-fn to_ascii(letter: char) -> char {
-    let digit = |zero: char| char::from_digit(u32::from(letter).checked_sub(zero.into())?, 10);
-    if letter == '\u{ff0b}' { '+' } else { ZEROS.into_iter().find_map(digit).unwrap_or(letter) }
+    matches!(letter, '-' | '.' | '/' | '(' | ')' | '\u{2010}'..='\u{2015}')
 }
 
 /// Removes the digits that are dialled only within the country.
@@ -118,6 +110,7 @@ mod tests {
             ("07700 900123", Some("+44"), "+447700900123"),
             ("\u{202d}+44\u{a0}7700\u{2011}900123\u{202c}", None, "+447700900123"),
             ("＋４４７７００٩٠٠۱۲۳", None, "+447700900123"),
+            ("+৪৪ (০)৭৭০০ ৯০০১২৩", None, "+447700900123"),
             ("(202) 555-0123", Some("+1"), "+12025550123"),
             ("1 202 555 0123", Some("+1"), "+12025550123"),
             ("8 900 000-00-00", Some("+7"), "+79000000000"),

@@ -124,7 +124,10 @@ fn broken(validator: &str, rules: &JsonObject, value: &str) -> Option<Broken> {
             say(is_person_name(value), "error-person-name-invalid-character")
         }
         "username-prohibited-characters" => say(is_username(value), "error-username-invalid-character"),
-        "up-username-not-idn-homograph" => say(is_latin(value), "error-username-invalid-character"),
+        // Some devices send an accented letter as a plain one and a combining mark.
+        "up-username-not-idn-homograph" => {
+            say(is_latin(&keyraft_model::name_forms::composed(value)), "error-username-invalid-character")
+        }
         _ => None,
     }
 }

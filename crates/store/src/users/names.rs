@@ -1,8 +1,11 @@
 //! Finds who has a name as their username or their email address, with one statement for both.
+//!
+//! A name that has [other forms](name_forms) takes a second statement. It finds candidates by the search keys, which are
+//! the same for every Unicode form.
 
 use std::collections::HashSet;
 
-use keyraft_model::{RealmId, UserId, text};
+use keyraft_model::{RealmId, UserId, name_forms, text};
 
 use super::{
     holdings::{keys, with_keys},
@@ -20,6 +23,29 @@ statements! {
         "SELECT username FROM usr WHERE realm_id = $1 AND username IN (", keys!(), ") \
          UNION SELECT email_key FROM usr WHERE realm_id = $1 AND email_key IN (", keys!(), ")"
     );
+    FIND_FORMS = "SELECT id, username, 'username' FROM usr WHERE realm_id = $1 AND username IN ($2, $3) \
+        UNION ALL SELECT id, username, 'username' FROM (SELECT id, username FROM usr WHERE realm_id = $1 \
+         AND service_client_id = '' AND username_key IN ($2, $3) AND username_key <> username LIMIT $5) AS by_key \
+        UNION ALL SELECT id, email, 'email' FROM (SELECT id, email FROM usr \
+         WHERE realm_id = $1 AND email_key IN ($2, $3) AND email <> $4 LIMIT $5) AS by_email";
+    FIND_TAKEN_KEYS = concat!(
+        "SELECT username FROM usr WHERE realm_id = $1 AND username IN (", keys!(), ") \
+         UNION SELECT username_key FROM usr WHERE realm_id = $1 AND service_client_id = '' \
+         AND username_key IN (", keys!(), ") AND username_key <> username \
+         UNION SELECT email_key FROM usr WHERE realm_id = $1 AND email_key IN (", keys!(), ")"
+    );
+}
+
+/// The most usernames, and the most email addresses, that are read as candidates for another form of a name.
+const MAX_CANDIDATES: i64 = 100;
+
+/// The users who have a name in another form than the one that was asked for.
+#[derive(Debug, Default)]
+pub struct OtherFormHolders {
+    /// Those who have it as their username.
+    pub of_username: Vec<UserId>,
+    /// Those who have it as their email address.
+    pub of_email: Vec<UserId>,
 }
 
 /// The users who have one of two lower-case names.
@@ -54,16 +80,67 @@ pub async fn holders(on: &impl ReadSource, realm: &RealmId, names: [&str; 2]) ->
     Ok(holders)
 }
 
-/// Returns the names that may be in use as a username or an email address. The others are free.
+/// Finds the holders of the other forms of a lower-case name. A name without other forms costs no statement.
+pub async fn other_form_holders(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    name: &str,
+) -> Result<OtherFormHolders, Error> {
+    let mut holders = OtherFormHolders::default();
+    if !name_forms::has_other_forms(name) {
+        return Ok(holders);
+    }
+
+    let [unicode, ascii] = keys_of_forms(name);
+    let wanted = name_forms::comparable(name);
+    for row in on.rows(FIND_FORMS, args![realm.as_str(), unicode, ascii, name, MAX_CANDIDATES]).await? {
+        // A search key also folds look-alikes, which are other names.
+        let stored = row.text(FIND_FORMS, 1)?;
+        if stored == name || name_forms::comparable(&stored) != wanted {
+            continue;
+        }
+        let is_email = row.text(FIND_FORMS, 2)? == "email";
+        let list = if is_email { &mut holders.of_email } else { &mut holders.of_username };
+        list.push(row.id(FIND_FORMS, 0)?);
+    }
+    Ok(holders)
+}
+
+/// Returns the search keys of a name with its domain in Unicode and in ASCII.
+fn keys_of_forms(name: &str) -> [String; 2] {
+    [name_forms::comparable(name), name_forms::with_ascii_domain(name)].map(|form| search::key(&form))
+}
+
+/// Returns the names that may be in use, in any form, as a username or an email address. The others are free.
 pub async fn taken<'a>(
     on: &impl ReadSource,
     realm: &RealmId,
     names: &[&'a str],
 ) -> Result<Vec<&'a str>, Error> {
-    let spellings = |name: &str| [text::lower(name), search::key(&text::lower(name))];
-    let keys: HashSet<_> =
-        names.iter().flat_map(|name| spellings(name)).filter(|key| !key.is_empty()).collect();
-    let rows = with_keys(on, FIND_TAKEN, realm, &Vec::from_iter(keys)).await?;
-    let found = rows.iter().map(|row| row.text(FIND_TAKEN, 0)).collect::<Result<HashSet<_>, _>>()?;
-    Ok(names.iter().copied().filter(|name| spellings(name).iter().any(|key| found.contains(key))).collect())
+    let mut plain_keys = HashSet::new();
+    let mut form_keys = HashSet::new();
+    for name in names {
+        let keys =
+            if name_forms::has_other_forms(&text::lower(name)) { &mut form_keys } else { &mut plain_keys };
+        keys.extend(keys_to_check(name).into_iter().filter(|key| !key.is_empty()));
+    }
+
+    let mut found = HashSet::new();
+    for (sql, keys) in [(FIND_TAKEN, plain_keys), (FIND_TAKEN_KEYS, form_keys)] {
+        for row in with_keys(on, sql, realm, &Vec::from_iter(keys)).await? {
+            found.insert(row.text(sql, 0)?);
+        }
+    }
+    Ok(names
+        .iter()
+        .copied()
+        .filter(|name| keys_to_check(name).iter().any(|key| found.contains(key)))
+        .collect())
+}
+
+/// Returns a name in lower case, and the search keys of its forms.
+fn keys_to_check(name: &str) -> [String; 4] {
+    let name = text::lower(name);
+    let [unicode, ascii] = keys_of_forms(&name);
+    [search::key(&name), unicode, ascii, name]
 }

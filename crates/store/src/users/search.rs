@@ -6,6 +6,8 @@
 //! name through its own (`exact`) and an attribute through its rows; any other search scans the realm by username. Conditions that do not fit into one
 //! statement are applied to its results (`post_filter`). A caller who may view only some users gets statements of their
 //! own (`restricted`).
+//!
+//! Unlike in Keycloak, one of several words may also match a later word of a name, so that `de Bruin` finds that name.
 
 use keyraft_model::{RealmId, User, text};
 
@@ -63,21 +65,53 @@ pub struct LinkQuery {
 /// The number of `search` words, and of attributes, that one statement can take.
 const SLOTS: usize = 4;
 
+// Whether a word's pattern matches a whole field. If there is a second word (`$12`), a pattern that ends with `%` may also
+// begin after a space in the first or last name. A single word may not, because the prefix indexes could not find it.
+macro_rules! matches_word {
+    ($word:literal) => {
+        concat!(
+            $word,
+            " = '' OR username_key LIKE ",
+            $word,
+            " ESCAPE '!' OR email_key LIKE ",
+            $word,
+            " ESCAPE '!' \
+             OR first_key LIKE ",
+            $word,
+            " ESCAPE '!' OR last_key LIKE ",
+            $word,
+            " ESCAPE '!' \
+             OR ($12 <> '' AND ",
+            $word,
+            " LIKE '%!%' ESCAPE '!' \
+              AND (first_key LIKE ('% ' || ",
+            $word,
+            ") ESCAPE '!' OR last_key LIKE ('% ' || ",
+            $word,
+            ") ESCAPE '!'))"
+        )
+    };
+}
+
+// A search among an organization's members puts its whole text into `$11`. As a substring pattern with a space (`!%% %`),
+// it may span the first and the last name.
 macro_rules! conditions {
     () => {
-        "realm_id = $1 AND ($2 OR service_client_id = '') \
-         AND ($3 = '' OR username_key LIKE $3 ESCAPE '!') AND ($4 = '' OR email_key LIKE $4 ESCAPE '!') \
-         AND ($5 = '' OR first_key LIKE $5 ESCAPE '!') AND ($6 = '' OR last_key LIKE $6 ESCAPE '!') \
-         AND ($7 < 0 OR enabled = ($7 = 1)) AND ($8 < 0 OR email_verified = ($8 = 1)) \
-         AND created_ms >= $9 AND created_ms <= $10 \
-         AND ($11 = '' OR username_key LIKE $11 ESCAPE '!' OR email_key LIKE $11 ESCAPE '!' \
-              OR first_key LIKE $11 ESCAPE '!' OR last_key LIKE $11 ESCAPE '!') \
-         AND ($12 = '' OR username_key LIKE $12 ESCAPE '!' OR email_key LIKE $12 ESCAPE '!' \
-              OR first_key LIKE $12 ESCAPE '!' OR last_key LIKE $12 ESCAPE '!') \
-         AND ($13 = '' OR username_key LIKE $13 ESCAPE '!' OR email_key LIKE $13 ESCAPE '!' \
-              OR first_key LIKE $13 ESCAPE '!' OR last_key LIKE $13 ESCAPE '!') \
-         AND ($14 = '' OR username_key LIKE $14 ESCAPE '!' OR email_key LIKE $14 ESCAPE '!' \
-              OR first_key LIKE $14 ESCAPE '!' OR last_key LIKE $14 ESCAPE '!')"
+        concat!(
+            "realm_id = $1 AND ($2 OR service_client_id = '') \
+             AND ($3 = '' OR username_key LIKE $3 ESCAPE '!') AND ($4 = '' OR email_key LIKE $4 ESCAPE '!') \
+             AND ($5 = '' OR first_key LIKE $5 ESCAPE '!') AND ($6 = '' OR last_key LIKE $6 ESCAPE '!') \
+             AND ($7 < 0 OR enabled = ($7 = 1)) AND ($8 < 0 OR email_verified = ($8 = 1)) \
+             AND created_ms >= $9 AND created_ms <= $10 AND (",
+            matches_word!("$11"),
+            " OR ($11 LIKE '!%% %' ESCAPE '!' AND (first_key || ' ' || last_key) LIKE $11 ESCAPE '!')) AND (",
+            matches_word!("$12"),
+            ") AND (",
+            matches_word!("$13"),
+            ") AND (",
+            matches_word!("$14"),
+            ")"
+        )
     };
 }
 

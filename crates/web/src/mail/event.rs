@@ -1,10 +1,35 @@
-//! Renders the emails of the `email` event listener. They have no link, and no text from the event's request.
+//! Renders the emails that tell users what happened to their accounts. They have no text from the event's request.
+
+use std::borrow::Cow;
 
 use askama::Template;
 use keyraft_model::{EventType, UnixMs, credential_type};
 use serde_json::json;
 
-use super::{FOR_FREEMARKER, Letterhead, RenderedEmail};
+use super::{FOR_FREEMARKER, Letterhead, RenderedEmail, samples::EVENTS};
+use crate::{Messages, layout::Link};
+
+const LOCKED: &str = "mailEventLocked";
+const ADVICE: &str = "mailEventAdvice";
+
+/// An event, as far as its email tells it.
+#[derive(Clone, Copy, Debug)]
+pub struct MailedEvent<'a> {
+    /// The type.
+    pub kind: EventType,
+    /// The type of the credential.
+    pub credential: &'a str,
+    /// The time.
+    pub at: UnixMs,
+    /// The IP address that caused it, or empty.
+    pub ip: &'a str,
+    /// The [browser](crate::device::browser_name) that caused it, or empty.
+    pub browser: &'a str,
+    /// The URL of the user's Devices page, if the email links to it.
+    pub devices_url: Option<&'a str>,
+    /// Whether an administrator caused it.
+    pub is_by_administrator: bool,
+}
 
 #[derive(Template)]
 #[template(path = "mail/event.html")]
@@ -14,56 +39,89 @@ struct HtmlBody<'a> {
     lead: &'a str,
     origin: &'a str,
     advice: &'a str,
+    link: Option<Link<'a>>,
+}
+
+impl MailedEvent<'_> {
+    /// Returns the start of the keys of custom texts, which is Keycloak's where it has the email, and the key of our sentence.
+    fn keys(&self) -> Option<(&'static str, &'static str)> {
+        const SET: &str = "activityCredentialSet";
+        const REMOVED: &str = "activityCredentialRemoved";
+        Some(match self.kind {
+            EventType::UpdateCredential if self.is_by_administrator => {
+                ("eventAdminUpdateCredential", "mailEventAdminSet")
+            }
+            EventType::RemoveCredential if self.is_by_administrator => {
+                ("eventAdminRemoveCredential", "mailEventAdminRemoved")
+            }
+            EventType::Login => ("eventNewDevice", "mailEventNewDevice"),
+            EventType::LoginError => ("eventLoginError", "activitySignInFailed"),
+            EventType::UpdateEmail => ("eventUpdateEmail", "mailEventEmailChanged"),
+            EventType::UpdatePassword => ("eventUpdatePassword", SET),
+            EventType::UpdateTotp => ("eventUpdateTotp", SET),
+            EventType::RemoveTotp => ("eventRemoveTotp", REMOVED),
+            EventType::UpdateCredential => ("eventUpdateCredential", SET),
+            EventType::RemoveCredential => ("eventRemoveCredential", REMOVED),
+            EventType::UserDisabledByTemporaryLockout => ("eventUserDisabledByTemporaryLockout", LOCKED),
+            EventType::UserDisabledByPermanentLockout => ("eventUserDisabledByPermanentLockout", LOCKED),
+            _ => return None,
+        })
+    }
+
+    fn advice_key(&self, t: &Messages) -> &'static str {
+        if self.kind == EventType::UserDisabledByPermanentLockout {
+            return "askAdministrator";
+        }
+        // A realm's own advice may name its help desk, which ours cannot.
+        if t.is_custom(ADVICE) {
+            return ADVICE;
+        }
+        if self.is_by_administrator {
+            return "mailEventAdminAdvice";
+        }
+        if self.devices_url.is_some() { "mailEventDevicesAdvice" } else { ADVICE }
+    }
+
+    /// Returns the browser as the Devices page names it.
+    fn browser_text<'a>(&'a self, t: &'a Messages) -> Cow<'a, str> {
+        match self.browser.split_once('/') {
+            Some((browser, system)) => t.with("deviceName", &[browser, system]),
+            None => Cow::Borrowed(self.browser),
+        }
+    }
 }
 
 impl RenderedEmail {
-    /// Renders the email about an event that came from `ip`, or `None` if its type has none. `credential` is a type.
-    pub fn event(head: &Letterhead, kind: EventType, credential: &str, at: UnixMs, ip: &str) -> Option<Self> {
-        const SET: &str = "activityCredentialSet";
-        const REMOVED: &str = "activityCredentialRemoved";
-        const LOCKED: &str = "mailEventLocked";
-        let t = &head.t;
-        let realm = t.appearance().realm_title.as_str();
+    /// Renders the email about an event, or `None` if its type has none.
+    pub fn event(head: &Letterhead, event: &MailedEvent<'_>) -> Option<Self> {
+        let MailedEvent { kind, credential, at, ip, devices_url, .. } = *event;
+        let (key, sentence) = event.keys()?;
         let date = head.time(at);
-        // The keys and positions of custom texts are those of Keycloak's templates.
-        let (key, sentence, arguments): (_, _, &[&str]) = match kind {
-            EventType::Login => ("eventNewDevice", "mailEventNewDevice", &[&date, ip]),
-            EventType::LoginError => ("eventLoginError", "activitySignInFailed", &[&date, ip]),
-            EventType::UpdatePassword => ("eventUpdatePassword", SET, &[&date, ip]),
-            EventType::UpdateTotp => ("eventUpdateTotp", SET, &[&date, ip]),
-            EventType::RemoveTotp => ("eventRemoveTotp", REMOVED, &[&date, ip]),
-            EventType::UpdateCredential => ("eventUpdateCredential", SET, &[credential, &date, ip]),
-            EventType::RemoveCredential => ("eventRemoveCredential", REMOVED, &[credential, &date, ip]),
-            EventType::UserDisabledByTemporaryLockout => {
-                ("eventUserDisabledByTemporaryLockout", LOCKED, &[&date])
+        let browser = event.browser_text(&head.t);
+        let email = Self::built_in_event(head, event, key, sentence);
+
+        // The positions are those of Keycloak's templates, followed by our own.
+        let link = devices_url.unwrap_or_default();
+        let arguments: &[&str] = match kind {
+            EventType::UpdateCredential | EventType::RemoveCredential => {
+                &[credential, &date, ip, &browser, link]
             }
-            EventType::UserDisabledByPermanentLockout => {
-                ("eventUserDisabledByPermanentLockout", LOCKED, &[&date])
-            }
-            _ => return None,
-        };
-        let subject = t
-            .fill_custom(&format!("{key}Subject"), &[realm], str::to_owned)
-            .unwrap_or_else(|| t.with("mailEventSubject", &[realm]).into_owned());
-        let lead = t.with(sentence, &[&t.get(credential_type_key(credential))]);
-        let origin = if ip.is_empty() { date.clone() } else { format!("{date}, IP {ip}") };
-        let is_permanent = kind == EventType::UserDisabledByPermanentLockout;
-        let advice = t.get(if is_permanent { "askAdministrator" } else { "mailEventAdvice" });
-        let html =
-            HtmlBody { head, subject: &subject, lead: &lead, origin: &origin, advice: &advice }.render();
-        let email = Self {
-            subject,
-            text: head.frame(&format!("{lead}\n\n{origin}\n\n{advice}")),
-            html: html.unwrap_or_default(),
+            _ if sentence == LOCKED => &[&date],
+            _ => &[&date, ip, &browser, link],
         };
         let html_key = if sentence == LOCKED { format!("{key}Html") } else { format!("{key}BodyHtml") };
         let email = email.with_bodies(head, &format!("{key}Body"), &html_key, arguments, "");
+
         // Keycloak has no such email, so no theme has a template for it.
-        if kind == EventType::Login {
+        if event.is_by_administrator || !EVENTS.contains(&kind) {
             return Some(email);
         }
-        let event =
-            || json!({"type": kind.as_str(), "date": date, "ipAddress": ip, "credentialType": credential});
+        let for_templates = || {
+            json!({
+                "type": kind.as_str(), "date": date, "ipAddress": ip, "credentialType": credential,
+                "browser": browser, "devicesUrl": link,
+            })
+        };
         let for_freemarker = || {
             let name = kind.as_str().to_ascii_lowercase();
             json!({
@@ -77,7 +135,41 @@ impl RenderedEmail {
                 },
             })
         };
-        Some(email.themed(head, "event", &|| json!({"event": event(), FOR_FREEMARKER: for_freemarker()})))
+        Some(email.themed(
+            head,
+            "event",
+            &|| json!({"event": for_templates(), FOR_FREEMARKER: for_freemarker()}),
+        ))
+    }
+
+    fn built_in_event(head: &Letterhead, event: &MailedEvent<'_>, key: &str, sentence: &str) -> Self {
+        let t = &head.t;
+        let realm = t.appearance().realm_title.as_str();
+        let subject = t
+            .fill_custom(&format!("{key}Subject"), &[realm], str::to_owned)
+            .unwrap_or_else(|| t.with("mailEventSubject", &[realm]).into_owned());
+        let lead = t.with(sentence, &[&t.get(credential_type_key(event.credential))]);
+        let advice = t.get(event.advice_key(t));
+
+        let mut origin = Vec::new();
+        if !event.browser.is_empty() {
+            origin.push(event.browser_text(t).into_owned());
+        }
+        origin.push(head.time(event.at));
+        if !event.ip.is_empty() {
+            origin.push(format!("IP {}", event.ip));
+        }
+        let origin = origin.join(", ");
+
+        let link_text = t.get("mailEventDevicesLink");
+        let link = event.devices_url.map(|href| Link { text: &link_text, href });
+        let mut paragraphs = vec![lead.to_string(), origin.clone(), advice.to_string()];
+        if let Some(Link { text, href }) = link {
+            paragraphs.push(format!("{text}:\n{href}"));
+        }
+        let html = HtmlBody { head, subject: &subject, lead: &lead, origin: &origin, advice: &advice, link }
+            .render();
+        Self { subject, text: head.frame(&paragraphs.join("\n\n")), html: html.unwrap_or_default() }
     }
 }
 

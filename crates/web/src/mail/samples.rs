@@ -5,7 +5,7 @@ use keyraft_model::{
     workflow::{Notification, StepKind},
 };
 
-use super::{Letterhead, MailedLink, RenderedEmail};
+use super::{Letterhead, MailedEvent, MailedLink, RenderedEmail};
 use crate::{Locales, Messages};
 
 /// The events whose email has a template in Keycloak.
@@ -63,7 +63,18 @@ pub fn render_samples(realm: &Realm, is_verified: bool) -> Vec<RenderedEmail> {
         RenderedEmail::workflow(head, &notification),
         RenderedEmail::test(head),
     ];
-    let event = |kind| RenderedEmail::event(head, kind, credential_type::OTP, at, "192.0.2.1");
+    let event = |kind| {
+        let event = MailedEvent {
+            kind,
+            credential: credential_type::OTP,
+            at,
+            ip: "192.0.2.1",
+            browser: "Firefox/Linux",
+            devices_url: Some("https://id.example.com/account/devices"),
+            is_by_administrator: false,
+        };
+        RenderedEmail::event(head, &event)
+    };
     emails.extend(EVENTS.into_iter().filter_map(event));
     emails
 }

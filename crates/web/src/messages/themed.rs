@@ -1,5 +1,7 @@
 //! Chooses the theme of a request's messages, and looks up the texts that a realm or theme has written.
 
+use std::borrow::Cow;
+
 use keyraft_model::{Attributes, Client, Realm, branding::ThemeKind};
 
 use super::{Bundle, Messages, RealmLocales, format};
@@ -59,6 +61,24 @@ impl Messages {
         let own = self.own.as_ref().and_then(|texts| texts.get(key).map(String::as_str));
         own.or_else(|| self.appearance.theme.as_ref()?.text(&self.tag, key))
             .or_else(|| self.english_of_theme(key).filter(|_| std::ptr::eq(self.bundle, Bundle::of("en"))))
+    }
+
+    /// Returns the name of a client on the login pages, given its title.
+    ///
+    /// The account API answers with Keycloak's names of the built-in clients, so their texts stay. On a page, a user who opens
+    /// their account signs in to the realm itself.
+    pub fn client_name<'a>(&'a self, title: &'a str) -> Cow<'a, str> {
+        let key = title.strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
+        match key.filter(|key| !self.is_custom(key)) {
+            Some("client_account" | "client_account-console") => Cow::Borrowed(&self.appearance.realm_title),
+            Some("client_security-admin-console") => self.get("adminConsoleName"),
+            _ => self.resolve(title),
+        }
+    }
+
+    /// Whether the realm or the theme has a text of its own for the key.
+    pub fn is_custom(&self, key: &str) -> bool {
+        self.custom(key).is_some()
     }
 
     /// Returns the theme's text for this language with its markup, unless the realm has a text of its own.

@@ -12,7 +12,7 @@ use crate::{
 };
 
 const EMAIL_SENT: &str = "We sent an email";
-const REAUTHENTICATE: &str = "Authenticate to link your account with upstream";
+const REAUTHENTICATE: &str = "Sign in to link your account with upstream";
 
 /// Signs in at the provider and chooses to link the existing account.
 async fn choose_to_link(broker: &Broker<'_>, name: &str, claims: Value) -> Result<(Agent, Answer)> {
@@ -192,5 +192,26 @@ async fn first_login_needs_a_new_emailed_link_after_unlinking() -> Result<()> {
     assert_page(&parallel.open(&parallel_page.link("first-broker-login?client_id")?).await?, 200, EMAIL_SENT);
     assert!(!has_code(&replay.open(&next).await?));
     assert_eq!(link_of(&realm, &bob.id).await?, Value::Null);
+    Ok(())
+}
+
+#[tokio::test]
+async fn refused_link_of_a_first_login_names_the_cause_and_the_way_on() -> Result<()> {
+    let keyraft = crate::in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
+    let realm = keyraft.realm("first-login-mishaps", json!({ "smtpServer": mailbox.settings() })).await?;
+    let broker = Broker::open(&realm, json!({})).await?;
+    let alice = realm.path(&format!("/users/{}", realm.person("alice").await?.id));
+    choose_to_link(&broker, "alice", json!({})).await?;
+    let link = mailbox.get(0).await?.link()?;
+    let open = async || broker.agent().open(&link).await;
+
+    let moved = json!({ "email": "alice@elsewhere.example", "firstName": "A", "lastName": "B" });
+    keyraft.admin(http::Method::PUT, &alice, Some(moved)).await?;
+    assert_page(&open().await?, 400, "no longer has. If you still need it, sign in to your application");
+    keyraft.admin(http::Method::DELETE, &alice, None).await?;
+    assert_page(&open().await?, 400, "no longer exists. Ask your administrator.");
+    keyraft.advance(std::time::Duration::from_hours(1)).await?;
+    assert_page(&open().await?, 400, "has expired. If you still need it, sign in to your application");
     Ok(())
 }

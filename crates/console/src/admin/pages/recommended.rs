@@ -8,8 +8,9 @@ use keyraft_model::{
     HasSettings as _, Realm, WebAuthnPolicyKind,
     credential_type::{RECOVERY_CODES, WEBAUTHN},
     realm_attribute::{
-        ADMIN_EVENTS_EXPIRATION, ADMIN_PROTECTIONS, OFFER_RECOVERY_CODES, REFUSE_COMMON_PASSWORDS,
-        SECOND_FACTOR_KEY_IN_PASSWORD_GRANT, SECOND_FACTOR_ON_RESET,
+        ACCOUNT_CHANGES_EMAIL, ADMIN_EVENTS_EXPIRATION, ADMIN_PROTECTIONS, OFFER_RECOVERY_CODES,
+        REFUSE_COMMON_PASSWORDS, SECOND_FACTOR_KEY_IN_PASSWORD_GRANT, SECOND_FACTOR_ON_RESET,
+        VERIFICATION_LINK_LIFESPAN,
     },
 };
 use keyraft_realm::policies::password;
@@ -35,7 +36,7 @@ struct Recommendation {
     check: fn(&RealmView) -> Option<Finding>,
 }
 
-const ALL: [Recommendation; 9] = [
+const ALL: [Recommendation; 11] = [
     Recommendation {
         key: "passwordPolicy",
         label: "Refuse weak passwords",
@@ -86,6 +87,22 @@ const ALL: [Recommendation; 9] = [
         apply: |realm| realm["attributes"][OFFER_RECOVERY_CODES.key] = "true".into(),
         view: Permission::ViewRealm,
         check: recovery_codes_not_accepted,
+    },
+    Recommendation {
+        key: "accountChangesEmail",
+        label: ACCOUNT_CHANGES_EMAIL.label,
+        hint: "Users hear of a new password, factor or address, once you set up a mail server.",
+        apply: |realm| realm["attributes"][ACCOUNT_CHANGES_EMAIL.key] = "true".into(),
+        view: Permission::ViewRealm,
+        check: account_changes_not_mailed,
+    },
+    Recommendation {
+        key: "verificationLinkLifespan",
+        label: "Let verification links last 12 hours",
+        hint: "Users may open the email later, once you turn on \"Verify email address\".",
+        apply: |realm| realm["attributes"][VERIFICATION_LINK_LIFESPAN.key] = "43200".into(),
+        view: Permission::ViewRealm,
+        check: short_verification_links,
     },
     Recommendation {
         key: "eventsEnabled",
@@ -218,6 +235,34 @@ fn password_grant_skips_security_key(realm: &RealmView) -> Option<Finding> {
             "A stolen password gets a token. Move these users' scripts to service accounts first.",
             "Refuse the password alone",
             "settings/login/guard-password-grant",
+        )
+    })
+}
+
+fn account_changes_not_mailed(realm: &RealmView) -> Option<Finding> {
+    let has_mail_server = !realm.smtp_server.is_empty();
+    (has_mail_server && !realm.setting(ACCOUNT_CHANGES_EMAIL)).then(|| {
+        Finding::new(
+            "The email about account changes is off.",
+            "Users may not notice that an intruder has changed their password, a factor or their address.",
+            "Open login settings",
+            &at("settings/login", &Field::key_in("attributes", ACCOUNT_CHANGES_EMAIL.key)),
+        )
+    })
+}
+
+fn short_verification_links(realm: &RealmView) -> Option<Finding> {
+    const HOUR_IN_SECONDS: i64 = 3600;
+
+    // A realm that has set this lifespan has chosen it.
+    let has_default = realm.setting(VERIFICATION_LINK_LIFESPAN).is_none();
+    let is_short = has_default && realm.action_token_generated_by_user_lifespan < HOUR_IN_SECONDS;
+    (realm.verify_email && is_short).then(|| {
+        Finding::new(
+            "Verification links expire within an hour.",
+            "Users who open the email later must ask for another link.",
+            "Open token settings",
+            &at("settings/tokens", &Field::key_in("attributes", VERIFICATION_LINK_LIFESPAN.key)),
         )
     })
 }

@@ -128,13 +128,17 @@ fn lede(cx: &Context, record: &UserRecord, lockout: Option<Lockout>) -> String {
         .as_ref()
         .is_some_and(|held| held.iter().all(|credential| credential.kind != credential_type::PASSWORD))
         && federation::password_credential(&cx.realm, user).is_none();
+    let has_provider = user.federated_identities().next().is_some();
+    let has_passkey =
+        record.credentials.iter().flatten().any(|held| held.kind == credential_type::WEBAUTHN_PASSWORDLESS);
     match (eligibility::check_user(&cx.realm, record), lockout) {
         (Err(Ineligible::UserDisabled), _) => format!("{name} is disabled.{}", offboarding::cause(user)),
         (Err(cause), _) => format!("{name} cannot sign in: {cause}."),
         (Ok(()), Some(lockout)) => format!("{name} is locked out {lockout}."),
         _ if user.service_account_client.is_some() => format!("{name} is a client's service account."),
         _ if lacks_password && user.invitation().is_some() => format!("{name} is invited."),
-        _ if lacks_password => format!("{name} has no password yet."),
+        _ if lacks_password && has_provider => format!("{name} signs in through an identity provider."),
+        _ if lacks_password && !has_passkey => format!("{name} has no password yet."),
         _ if user.required_actions.is_empty() => format!("{name} can sign in."),
         _ => {
             let actions = count(user.required_actions.len(), "required action", "required actions");

@@ -5,7 +5,7 @@
 //! else, and the owner gets an account of their own. Neither side gains anything of the other's, so no second factor is
 //! needed. `account/handover.rs` has the other half of the rule, for links that lead into the account itself.
 
-use keyraft_model::{OrganizationId, Realm, User, UserId, text};
+use keyraft_model::{OrganizationId, Realm, User, UserId, name_forms::is_same_name, text};
 use keyraft_store::users;
 
 use crate::{Core, Error, RealmView, storage::read::is_unstorable};
@@ -37,11 +37,11 @@ impl ProvedAddress {
             return false;
         }
 
-        let is_username = user.username == self.address;
+        let is_username = self.is_username_of(user);
         if is_username && user.federation_link.is_some() {
             return false;
         }
-        if user.email.as_ref() != Some(&self.address) {
+        if !self.is_email_of(user) {
             return is_username && user.has_chosen_username();
         }
 
@@ -53,13 +53,21 @@ impl ProvedAddress {
         user.has_unproven_email() && (!is_username || may_have_chosen_username)
     }
 
+    fn is_username_of(&self, user: &User) -> bool {
+        is_same_name(&user.username, &self.address)
+    }
+
+    fn is_email_of(&self, user: &User) -> bool {
+        user.email.as_deref().is_some_and(|email| is_same_name(email, &self.address))
+    }
+
     /// Removes this address from a user, as their email address and as their username.
     pub(crate) fn take_from(&self, user: &mut User) {
-        if user.email.as_ref() == Some(&self.address) {
+        if self.is_email_of(user) {
             user.email = None;
             user.mark_email_as_typed();
         }
-        if user.username == self.address {
+        if self.is_username_of(user) {
             user.username = replacement_username(user);
         }
     }
@@ -78,7 +86,7 @@ pub fn is_reserved_username(realm: &RealmView, username: &str, proved: Option<&s
         return false;
     }
     let username = text::lower(username.trim());
-    let is_own = proved.is_some_and(|proved| text::lower(proved) == username);
+    let is_own = proved.is_some_and(|proved| is_same_name(proved, &username));
     !is_own && !realm.organizations.with_domain_of(&username).is_empty()
 }
 
@@ -94,8 +102,14 @@ impl Core {
             return Ok(Vec::new());
         }
         let holders = users::names::holders(&self.store, &realm.id, [address, ""]).await?;
+        let others = users::names::other_form_holders(&self.store, &realm.id, address).await?;
         let mut ids = holders.of_email(address);
-        ids.extend(holders.of_username(address).filter(|id| !ids.contains(id)));
+        for id in holders.of_username(address).into_iter().chain(&others.of_email).chain(&others.of_username)
+        {
+            if !ids.contains(&id) {
+                ids.push(id);
+            }
+        }
 
         let mut yielding = Vec::new();
         for id in ids {
@@ -104,7 +118,7 @@ impl Core {
                 continue;
             }
             // Prevents a customer from locking an administrator out by taking their username.
-            if record.user.username == address && self.is_beyond_customers(realm, &record).await? {
+            if proved.is_username_of(&record.user) && self.is_beyond_customers(realm, &record).await? {
                 continue;
             }
             yielding.push(id.clone());

@@ -1,4 +1,6 @@
-//! Selects and queues the events that the `email` listener reports to their users. `auth::event_mail` sends them.
+//! Selects and queues the emails that tell users about their accounts. `auth::event_mail` sends them.
+//!
+//! They are those of the `email` listener, and those about changes and new devices, which have settings of their own.
 //!
 //! Each realm has two lanes: one for failures, which anybody can cause, and one for changes of credentials. Neither a
 //! flood of failures nor another realm's mail server can therefore suppress the notice of a changed password.
@@ -8,8 +10,10 @@ use std::{
     sync::{Mutex, OnceLock, PoisonError},
 };
 
-use keyraft_model::{Event, EventType, Realm, RealmId, UserId, credential_type};
+use keyraft_model::{Event, EventType, Realm, RealmId, User, UserId, credential_type};
 use tokio::{sync::Notify, time::Instant};
+
+use super::account_changes::{AdminChange, CREDENTIAL_EVENTS, UserRequest};
 
 /// The listener's id in `eventsListeners`.
 pub const LISTENER: &str = "email";
@@ -63,10 +67,67 @@ pub struct EventNotice {
     pub credential: String,
     /// The IP address that caused the event; empty if there is none.
     pub ip: String,
+    /// The browser and system that caused the event, such as `Firefox/Linux`; empty if there is none.
+    pub browser: String,
+    /// The URL of the user's Devices page, if the email links to it.
+    pub devices_url: Option<String>,
+    /// Whether an administrator made the change.
+    pub is_by_administrator: bool,
     pub(crate) user: UserId,
+    /// The user before their address was changed. The email goes to that address.
+    pub(crate) previous_user: Option<Box<User>>,
+    /// Whether it was queued without knowing that its realm wants it, which then depends on the listener.
+    pub(crate) needs_listener: bool,
     pub(crate) queued: Instant,
     /// Whether its mailbox has deferred it before.
     pub(crate) is_repeated: bool,
+}
+
+impl EventNotice {
+    fn new(kind: EventType, credential: &str, user: UserId, ip: String) -> Self {
+        Self {
+            kind,
+            credential: credential.to_owned(),
+            ip,
+            browser: String::new(),
+            devices_url: None,
+            is_by_administrator: false,
+            user,
+            previous_user: None,
+            needs_listener: false,
+            queued: Instant::now(),
+            is_repeated: false,
+        }
+    }
+
+    /// Creates the notice that tells `before` of the loss of their address.
+    fn about_address(before: &User, ip: String) -> Self {
+        let previous_user = Some(Box::new(before.clone()));
+        Self { previous_user, ..Self::new(EventType::UpdateEmail, "email", before.id.clone(), ip) }
+    }
+
+    /// Adds the browser of a request, and the link to Devices.
+    fn with_request(self, request: &UserRequest<'_>) -> Self {
+        Self { browser: request.browser.clone(), devices_url: Some(devices_url(&request.issuer)), ..self }
+    }
+
+    /// The address that the user has lost, if the notice is about that.
+    pub(crate) fn previous_address(&self) -> Option<&str> {
+        self.previous_user.as_ref()?.email.as_deref()
+    }
+
+    /// Whether both would tell one address the same.
+    fn repeats(&self, other: &Self) -> bool {
+        self.user == other.user
+            && self.kind == other.kind
+            && self.credential == other.credential
+            && self.is_by_administrator == other.is_by_administrator
+            && self.previous_address() == other.previous_address()
+    }
+}
+
+fn devices_url(issuer: &str) -> String {
+    format!("{issuer}/account/devices")
 }
 
 /// Identifies notices that are sent one after the other.
@@ -87,36 +148,83 @@ pub(crate) struct Notices {
 }
 
 impl Notices {
-    /// Queues the notice of an event, if it has one.
+    /// Queues the listener's notice of an event, if it has one.
     pub(super) fn offer(&self, event: &Event) {
-        if let Some(notice) = self.select(event) {
-            self.push(&event.realm_id, notice);
+        if let Some(types) = self.types.get()
+            && let Some(notice) = select(event, types)
+        {
+            self.push(&event.realm_id, EventNotice { needs_listener: true, ..notice });
         }
     }
 
-    /// Queues the notice of a sign-in from a new device. It is the only one of the type `LOGIN`.
-    pub(super) fn offer_new_device(&self, realm: &RealmId, user: &UserId, ip: String) {
-        let credential = "device".to_owned();
+    /// Queues the notice of an event that a user's own request caused. It is one notice, even if both the listener and the
+    /// realm's setting want it.
+    pub(super) fn offer_for_request(&self, event: &Event, request: &UserRequest<'_>) {
+        let Some(listener_types) = self.types.get() else { return };
+        if request.reports_address(event) {
+            let ip = event.ip_address.clone().unwrap_or_default();
+            let notice = EventNotice::about_address(&request.before.user, ip);
+            return self.push(&event.realm_id, notice.with_request(request));
+        }
+
+        let mut types = Vec::new();
+        if is_on(&request.realm.settings) {
+            types.extend_from_slice(listener_types);
+        }
+        if request.reports_credential(credential_of(event)) {
+            types.extend(CREDENTIAL_EVENTS);
+        }
+        let Some(notice) = select(event, &types) else { return };
+
+        // A failed attempt leaves no device to sign out.
+        let notice = if is_failure(notice.kind) { notice } else { notice.with_request(request) };
+        self.push(&event.realm_id, notice);
+    }
+
+    /// Queues the notice of an administrator's change to the account `before`. It does not disclose their IP address.
+    pub(super) fn offer_admin_change(
+        &self,
+        realm: &RealmId,
+        before: &User,
+        change: AdminChange<'_>,
+        issuer: Option<&str>,
+    ) {
+        if self.types.get().is_none() {
+            return;
+        }
+        let user = before.id.clone();
+        let ip = String::new();
+        let notice = match change {
+            AdminChange::CredentialSet(kind) => EventNotice::new(EventType::UpdateCredential, kind, user, ip),
+            AdminChange::CredentialRemoved(kind) => {
+                EventNotice::new(EventType::RemoveCredential, kind, user, ip)
+            }
+            AdminChange::Address(_) => EventNotice::about_address(before, ip),
+        };
         self.push(
             realm,
-            EventNotice {
-                kind: EventType::Login,
-                credential,
-                ip,
-                user: user.clone(),
-                queued: Instant::now(),
-                is_repeated: false,
-            },
+            EventNotice { is_by_administrator: true, devices_url: issuer.map(devices_url), ..notice },
         );
+    }
+
+    /// Queues the notice of a sign-in from a new device. It is the only one of the type `LOGIN`.
+    pub(super) fn offer_new_device(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        ip: String,
+        browser: String,
+        issuer: &str,
+    ) {
+        let notice = EventNotice::new(EventType::Login, "device", user.clone(), ip);
+        self.push(realm, EventNotice { browser, devices_url: Some(devices_url(issuer)), ..notice });
     }
 
     /// Queues a notice at the end of its lane.
     pub(crate) fn push(&self, realm: &RealmId, notice: EventNotice) {
         let lane = Lane { realm: realm.clone(), is_for_failures: is_failure(notice.kind) };
         // Without repetitions, the events of one user cannot fill a lane.
-        let is_same = |it: &EventNotice| {
-            it.user == notice.user && it.kind == notice.kind && it.credential == notice.credential
-        };
+        let is_same = |it: &EventNotice| it.repeats(&notice);
         let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
         match lanes.iter_mut().find(|(known, _)| *known == lane) {
             Some((_, waiting)) if waiting.len() >= MAX_WAITING => count("dropped"),
@@ -141,30 +249,30 @@ impl Notices {
         }
         Some((lane, notice))
     }
+}
 
-    fn select(&self, event: &Event) -> Option<EventNotice> {
-        let types = self.types.get()?;
-        let kind = types.iter().copied().find(|kind| kind.as_str() == event.kind && has_email(*kind))?;
-        let credential = event.details.get("credential_type").map_or("unknown", String::as_str);
-        // These changes emit two events each, of which one is reported.
-        let twin = match (kind, credential) {
-            (EventType::UpdateCredential, credential_type::PASSWORD) => Some(EventType::UpdatePassword),
-            (EventType::UpdateCredential, credential_type::OTP) => Some(EventType::UpdateTotp),
-            (EventType::RemoveCredential, credential_type::OTP) => Some(EventType::RemoveTotp),
-            _ => None,
-        };
-        if twin.is_some_and(|twin| types.contains(&twin)) {
-            return None;
-        }
-        Some(EventNotice {
-            kind,
-            user: event.user_id.as_deref()?.into(),
-            credential: credential.to_owned(),
-            ip: event.ip_address.clone().unwrap_or_default(),
-            queued: Instant::now(),
-            is_repeated: false,
-        })
+fn credential_of(event: &Event) -> &str {
+    event.details.get("credential_type").map_or("unknown", String::as_str)
+}
+
+/// Returns the notice of an event, if it is of one of these types.
+fn select(event: &Event, types: &[EventType]) -> Option<EventNotice> {
+    let kind = types.iter().copied().find(|kind| kind.as_str() == event.kind && has_email(*kind))?;
+    let credential = credential_of(event);
+
+    // These changes emit two events each, of which one is reported.
+    let twin = match (kind, credential) {
+        (EventType::UpdateCredential, credential_type::PASSWORD) => Some(EventType::UpdatePassword),
+        (EventType::UpdateCredential, credential_type::OTP) => Some(EventType::UpdateTotp),
+        (EventType::RemoveCredential, credential_type::OTP) => Some(EventType::RemoveTotp),
+        _ => None,
+    };
+    if twin.is_some_and(|twin| types.contains(&twin)) {
+        return None;
     }
+
+    let user = event.user_id.as_deref()?.into();
+    Some(EventNotice::new(kind, credential, user, event.ip_address.clone().unwrap_or_default()))
 }
 
 #[cfg(test)]

@@ -11,12 +11,12 @@ use keyraft_core::{
     auth::action_tokens::{ActionToken, ActionTokenPurpose},
 };
 use keyraft_crypto::digest;
-use keyraft_model::{EventError, EventType, PageError, User, action_id, user_attribute::PENDING_EMAIL};
+use keyraft_model::{EventError, EventType, PageError, action_id};
 use keyraft_realm::required_actions::{BuiltInAction, resend_cooldown};
 use keyraft_web::mail::{MailedLink, RenderedEmail};
 
 use crate::{
-    action_link::{self, VerifiedLink},
+    action_link::{self, Mishap, VerifiedLink},
     actions::{self, ActionOutcome},
     auth_context::AuthContext,
     mailing,
@@ -60,10 +60,7 @@ pub(super) async fn send(
         let page = view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, PageError::EmailSendError);
         return Ok(ActionOutcome::Respond(Box::new(page)));
     }
-    let set = |user: &mut User| {
-        user.attributes.insert(PENDING_EMAIL.to_owned(), vec![new.to_owned()]);
-    };
-    cx.core().change_user(&realm, id, set).await?;
+    cx.core().set_pending_email(&realm, id, Some(new)).await?;
     actions::reload(cx, user).await?;
     Ok(ActionOutcome::Retry(Notice::Due))
 }
@@ -75,7 +72,8 @@ pub(crate) async fn follow(mut cx: AuthContext, link: VerifiedLink) -> Result<Re
     let old = token.old_email.as_deref();
     let new = token.new_email.as_deref().unwrap_or_default();
     if !own_email::is_pending(&user.user, old, new) {
-        return Ok(refuse(&cx, user, PageError::StaleEmailVerificationLink));
+        emit_refusal(&cx, user, PageError::StaleEmailVerificationLink);
+        return Ok(cx.with_cookies(view::link_error(&cx, Mishap::NotPending, token)));
     }
     if !link.is_own {
         return action_link::confirm(&cx, &link, Confirmation::Email(new)).await;
@@ -111,11 +109,15 @@ pub(crate) async fn follow(mut cx: AuthContext, link: VerifiedLink) -> Result<Re
 }
 
 fn refuse(cx: &AuthContext, user: &UserRecord, key: PageError) -> Response {
+    emit_refusal(cx, user, key);
+    cx.with_cookies(view::error(cx, StatusCode::BAD_REQUEST, key))
+}
+
+fn emit_refusal(cx: &AuthContext, user: &UserRecord, key: PageError) {
     cx.event_about(
         Some(user),
         EventType::ExecuteActionsError,
         Some(EventError::InvalidEmail),
         &[("reason", key.as_str())],
     );
-    cx.with_cookies(view::error(cx, StatusCode::BAD_REQUEST, key))
 }

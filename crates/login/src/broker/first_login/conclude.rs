@@ -135,6 +135,7 @@ impl AuthContext {
             return failure::outside_organization(
                 self,
                 &login.alias,
+                PageError::ProviderNotForAccount,
                 "the account has another address, or admin permissions",
             );
         }

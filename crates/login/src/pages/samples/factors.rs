@@ -85,6 +85,8 @@ impl Sampler<'_> {
             username,
             here: URL,
             is_manual: is_full,
+            is_offer: false,
+            removable: &[],
         });
         self.show(&RecoveryCodePage {
             t,

@@ -118,6 +118,7 @@ impl Sampler<'_> {
             notice: None,
             sent: self.optional(UnixMs(0)),
             may_cancel,
+            may_correct: false,
         });
     }
 }

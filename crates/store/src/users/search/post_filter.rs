@@ -87,7 +87,8 @@ pub fn matches(query: &UserQuery, user: &User) -> bool {
         searched.is_empty()
             || is_like(stored, &if is_exact { escape(&searched, true) } else { substring_pattern(&searched) })
     });
-    let by_word = |word: &SearchTerm| stored.iter().any(|stored| is_like(stored, &word.pattern()));
+    let words = words(query.search.as_deref().unwrap_or_default());
+    let by_word = |word: &SearchTerm| matches_word(&stored, &word.pattern(), words.len() > 1);
     let is = |wanted: Option<bool>, stored: bool| wanted.is_none_or(|wanted| wanted == stored);
     let created = user.created_timestamp;
     by_field
@@ -96,8 +97,21 @@ pub fn matches(query: &UserQuery, user: &User) -> bool {
         && is(query.email_verified, user.email_verified)
         && query.created_after.is_none_or(|after| created >= after)
         && query.created_before.is_none_or(|before| created <= before)
-        && words(query.search.as_deref().unwrap_or_default()).iter().all(by_word)
+        && words.iter().all(by_word)
         && query.attributes.iter().all(|(name, value)| has(user, name, value, query.exact != Some(false)))
+}
+
+/// The rule of the SQL fragment `matches_word!`, for the keys of the username, email address, first name and last name.
+fn matches_word(keys: &[String; 4], pattern: &str, has_several_words: bool) -> bool {
+    if keys.iter().any(|key| is_like(key, pattern)) {
+        return true;
+    }
+    if !has_several_words || !pattern.ends_with('%') {
+        return false;
+    }
+    let [_, _, first_name, last_name] = keys;
+    let after_space = format!("% {pattern}");
+    is_like(first_name, &after_space) || is_like(last_name, &after_space)
 }
 
 fn has(user: &User, name: &str, value: &str, is_exact: bool) -> bool {

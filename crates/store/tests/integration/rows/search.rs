@@ -9,6 +9,48 @@ use super::{add, names, user, with_realm};
 use crate::support;
 
 #[tokio::test]
+async fn user_search_finds_a_name_of_several_words() {
+    for fresh in support::each().await {
+        let id = with_realm(&fresh).await;
+        let jan = User {
+            first_name: Some("Albert Jan".into()),
+            last_name: Some("de Bruin".into()),
+            ..user("1", "e1")
+        };
+        add(&fresh.db, &id, &jan).await;
+
+        for (search, is_found) in [
+            ("de Bruin", true),
+            ("albert jan de bru", true),
+            ("de ruin", false),
+            ("de \"bruin\"", false),
+            ("bruin", false),
+        ] {
+            let query = UserQuery { search: Some(search.into()), ..UserQuery::default() };
+            assert_eq!(names(&fresh.db, &id, &query).await.len(), usize::from(is_found), "{search}");
+            assert_eq!(users::search::matches(&query, &jan), is_found, "{search}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn name_is_found_in_its_other_forms() {
+    for fresh in support::each().await {
+        let id = with_realm(&fresh).await;
+        let email = Some("j@xn--bcher-kva.example".to_owned());
+        add(&fresh.db, &id, &User { email, ..user("1", "ju\u{308}rgen") }).await;
+
+        let by_name = users::find_by_any_username_form(&fresh.db, &id, "Jürgen").await.expect("reads");
+        let by_email = users::find_by_email(&fresh.db, &id, "j@bücher.example").await.expect("reads");
+        let lookalike = users::find_by_any_username_form(&fresh.db, &id, "ｊürgen").await.expect("reads");
+        let taken = users::names::taken(&fresh.db, &id, &["jürgen", "jörg", "j@bücher.example"]).await;
+
+        assert!(by_name.is_some() && by_email.is_some() && lookalike.is_none());
+        assert_eq!(taken.expect("reads"), ["jürgen", "j@bücher.example"]);
+    }
+}
+
+#[tokio::test]
 async fn user_search_matches_keycloak() {
     for fresh in support::each().await {
         let id = with_realm(&fresh).await;

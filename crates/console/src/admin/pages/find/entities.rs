@@ -18,9 +18,10 @@ const CANDIDATES: i64 = 25;
 /// The same for users and a query of several words, of which the database matches only one.
 const CANDIDATES_OF_WORDS: i64 = 200;
 
-/// Finds users by id or username, and by the start of a name or email address.
-///
-/// Only one word without wildcards goes to the database, because any other search scans all users.
+/// The most words of a query that is looked up as a whole name.
+const MAX_NAME_WORDS: usize = 6;
+
+/// Finds users by id or username, by the start of a name or email address, and by their full name.
 pub(super) async fn users(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, Error> {
     if !cx.actor.may_have(Permission::ViewUsers) || !cx.may(Permission::QueryUsers, AdminResource::AllUsers) {
         return Ok(Vec::new());
@@ -31,11 +32,9 @@ pub(super) async fn users(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, E
     ];
     let exact = exact.into_iter().flatten().filter(|record| cx.may_view(record));
     let mut users: Vec<User> = exact.map(|record| record.user.clone()).collect();
-    let words = query.text.split(|c: char| c.is_whitespace() || matches!(c, '*' | '"'));
-    let word = words.max_by_key(|word| word.len()).unwrap_or_default();
-    if !word.is_empty() {
-        let max = if word == query.text { CANDIDATES } else { CANDIDATES_OF_WORDS };
-        let search = UserQuery { search: Some(word.to_owned()), ..UserQuery::default() };
+    for text in indexed_searches(query.text) {
+        let max = if text == query.text { CANDIDATES } else { CANDIDATES_OF_WORDS };
+        let search = UserQuery { search: Some(text), ..UserQuery::default() };
         users.extend(cx.core.admin().list_users(&cx.actor, &cx.realm, &search, 0, Some(max)).await?);
     }
     users.sort_by(|a, b| a.username.cmp(&b.username));
@@ -46,6 +45,29 @@ pub(super) async fn users(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, E
         query.rank(user.id.as_str(), &[&user.username, email, &name])
     });
     Ok(found.iter().map(|user| Hit::new(cx, "User", &user.username, &path!("users/{}", user.id))).collect())
+}
+
+/// Returns the searches that find the candidates for a query.
+///
+/// Each is one word without wildcards, or has a quoted name, because any other search scans all users.
+fn indexed_searches(text: &str) -> Vec<String> {
+    let words = text.split(|c: char| c.is_whitespace() || matches!(c, '*' | '"'));
+    let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
+    let Some(longest) = words.iter().max_by_key(|word| word.len()) else { return Vec::new() };
+    let mut searches = vec![(*longest).to_owned()];
+    if words[0] != *longest {
+        searches.push(words[0].to_owned());
+    }
+
+    // The words may be one name, such as "de Bruin", or a first and a last name that meet at any of the spaces.
+    if (2..=MAX_NAME_WORDS).contains(&words.len()) {
+        searches.push(format!("\"{}\"", words.join(" ")));
+        for count in 1..words.len() {
+            let (first_name, last_name) = words.split_at(count);
+            searches.push(format!("\"{}\" \"{}\"", last_name.join(" "), first_name.join(" ")));
+        }
+    }
+    searches
 }
 
 pub(super) async fn clients(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, Error> {

@@ -219,7 +219,9 @@ const fn of_page(page: PageError) -> Cause {
         | P::OrgOwnSignInNeeded
         | P::UserProfileUnreadable => Cause::Unknown,
         P::OrgProviderRequired => Cause::ProviderRequired,
-        P::EmailOutsideOrganization => Cause::OutsideOrganization,
+        P::EmailOutsideOrganization | P::ProviderEmailUnconfirmed | P::ProviderNotForAccount => {
+            Cause::OutsideOrganization
+        }
     }
 }
 

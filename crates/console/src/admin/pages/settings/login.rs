@@ -5,8 +5,8 @@ use keyraft_management::{AdministrationExt as _, flows::ExecutionUpdate};
 use keyraft_model::{
     Execution, HasSettings as _, Requirement, WebAuthnPolicyKind,
     realm_attribute::{
-        LOGIN_HOOK, NEW_DEVICE_EMAIL, OFFER_PASSKEY, OFFER_RECOVERY_CODES, SECOND_FACTOR_ENROL_BY_EMAIL,
-        SECOND_FACTOR_KEY_IN_PASSWORD_GRANT, SECOND_FACTOR_ON_RESET,
+        ACCOUNT_CHANGES_EMAIL, LOGIN_HOOK, NEW_DEVICE_EMAIL, OFFER_PASSKEY, OFFER_RECOVERY_CODES,
+        SECOND_FACTOR_ENROL_BY_EMAIL, SECOND_FACTOR_KEY_IN_PASSWORD_GRANT, SECOND_FACTOR_ON_RESET,
     },
 };
 use keyraft_realm::flows::{
@@ -47,6 +47,7 @@ pub(super) fn fields() -> Groups {
         Field::attribute(SECOND_FACTOR_ON_RESET),
         Field::attribute(SECOND_FACTOR_KEY_IN_PASSWORD_GRANT),
         Field::attribute(SECOND_FACTOR_ENROL_BY_EMAIL),
+        Field::attribute(ACCOUNT_CHANGES_EMAIL),
         Field::attribute(NEW_DEVICE_EMAIL),
         Field::attribute(LOGIN_HOOK),
     ];

@@ -1,0 +1,95 @@
+//! Replaces a verification link that can no longer finish a registration.
+//!
+//! A new account has no password until its address is verified. Its user can therefore neither sign in to get another
+//! link nor register again, and the old link is their only way back. It never does more than send a new one to the same
+//! address.
+
+use std::sync::Arc;
+
+use axum::response::Response;
+use http::StatusCode;
+use keyraft_core::{
+    Error, RealmView, UserRecord,
+    auth::action_tokens::{ActionToken, ActionTokenPurpose, action_url, awaits_first_sign_in},
+};
+use keyraft_model::{DurationMs, EventType, PageError, UnixMs, action_id, user::UserInvitation};
+use keyraft_realm::federation;
+use keyraft_web::mail::{MailedLink, RenderedEmail};
+
+use super::{VerifiedLink, confirm};
+use crate::{
+    auth_context::AuthContext,
+    mailing,
+    view::{self, Confirmation},
+};
+
+/// The time after its expiry in which a link can be replaced.
+const WINDOW: DurationMs = DurationMs::from_secs(UserInvitation::RENEWAL_DAYS * 86_400);
+
+/// Whether a link has expired, and is a verification link that may still ask for another.
+pub(super) fn is_renewable(token: &ActionToken, now: UnixMs) -> bool {
+    let expires = UnixMs::from_secs(token.exp);
+    token.purpose() == ActionTokenPurpose::VerifyEmail && expires <= now && now < expires.plus(WINDOW)
+}
+
+/// Whether the user has verified the address with this link, but has left before they chose their first password.
+pub(super) fn lacks_first_password(realm: &RealmView, link: &VerifiedLink, now: UnixMs) -> bool {
+    let user = &link.user.user;
+    let issued = link.token.iat_ms.unwrap_or_else(|| UnixMs::from_secs(link.token.iat));
+
+    // An older account may have lost its password because an administrator doubts its mailbox.
+    let is_new = now < UnixMs(user.created_timestamp).plus(WINDOW);
+    is_new
+        && user.email_verified
+        && !user.is_revoked_after(issued)
+        && user.required_actions.iter().any(|due| due == action_id::UPDATE_PASSWORD)
+        && awaits_first_sign_in(realm, &link.user)
+        && federation::may_reset_password(realm, user)
+}
+
+/// Offers a new link, and sends it once the user has confirmed. A mail scanner does not confirm.
+pub(super) async fn renew(cx: AuthContext, link: VerifiedLink) -> Result<Response, Error> {
+    let user = &link.user;
+    let address = user.user.email.as_deref().unwrap_or_default();
+    let is_verified = user.user.email_verified;
+    if !link.is_confirmed() {
+        let what = if is_verified { Confirmation::FirstPassword } else { Confirmation::NewLink(address) };
+        return confirm(&cx, &link, what).await;
+    }
+
+    let realm = Arc::clone(&cx.browser.realm);
+    cx.core().admit_verification_mail(&realm, &user.user.id, cx.browser.origin.client_ip).await?;
+    let email = if is_verified {
+        password_email(&cx, user, address).await?
+    } else {
+        verification_email(&cx, &link, address).await?
+    };
+    let event = if is_verified { EventType::SendResetPassword } else { EventType::SendVerifyEmail };
+    if mailing::send(&cx, event, user, address, email).await.is_err() {
+        return Ok(view::error(&cx, StatusCode::INTERNAL_SERVER_ERROR, PageError::EmailSendError));
+    }
+    Ok(view::link_sent(&cx, "emailVerifySent", address, None))
+}
+
+async fn verification_email(
+    cx: &AuthContext,
+    old: &VerifiedLink,
+    address: &str,
+) -> Result<RenderedEmail, Error> {
+    let (mut token, lifespan) = mailing::token(cx, ActionTokenPurpose::VerifyEmail, &old.user);
+    token.reduri.clone_from(&old.token.reduri);
+    let href = mailing::link_url(cx, &token, None).await?;
+
+    let head = mailing::letterhead(cx, &old.user, address);
+    Ok(RenderedEmail::verify_email(&head, cx.browser.realm.title(), MailedLink { href: &href, lifespan }))
+}
+
+async fn password_email(cx: &AuthContext, user: &UserRecord, address: &str) -> Result<RenderedEmail, Error> {
+    let (mut token, lifespan) = mailing::token(cx, ActionTokenPurpose::ExecuteActions, user);
+    token.asid = None;
+    token.rqac = Some(vec![action_id::UPDATE_PASSWORD.to_owned()]);
+    let href = action_url(&token.iss, &token.sign(cx.core(), &cx.browser.realm).await?);
+
+    let head = mailing::letterhead(cx, user, address);
+    Ok(RenderedEmail::reset_password(&head, cx.browser.realm.title(), MailedLink { href: &href, lifespan }))
+}

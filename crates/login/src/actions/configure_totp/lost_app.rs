@@ -1,0 +1,76 @@
+//! Lets a user who has reset their password without their authenticator app remove it, and set up another one later.
+//!
+//! This applies only after the user has given another factor. With the mailbox alone, the reset flow decides.
+
+use keyraft_core::{Error, UserRecord, auth::second_factor::CREDENTIALS, identity::actor::Actor};
+use keyraft_model::{CredentialSummary, action_id, credential_type::OTP};
+use keyraft_realm::required_actions::BuiltInAction;
+use keyraft_web::Fields;
+
+use crate::{
+    actions::delete_credential, auth_context::AuthContext, auth_session::FlowBinding, second_factor,
+};
+
+/// The note of a login that is strong enough to remove an app.
+const MAY_REMOVE: &str = "may-remove-otp";
+
+/// The start of a checkbox's name, which the credential's id follows.
+const CHECKBOX: &str = "remove-otp-";
+
+/// Whether the reset flow alone asks for a new app, and the user has given another factor.
+pub(in crate::actions) fn is_offered(cx: &AuthContext, action: BuiltInAction) -> bool {
+    action == BuiltInAction::ConfigureTotp
+        && cx.auth_session.binding == FlowBinding::ResetCredentials
+        && cx.auth_session.pending_actions.iter().any(|pending| pending == action_id::CONFIGURE_TOTP)
+        && !cx.completion.enrolments.contains(&action)
+        && !cx.completion.replaces_otp
+        && cx.auth_session.passed.values().any(|kind| CREDENTIALS.contains(&kind.as_str()))
+}
+
+async fn may_remove(cx: &AuthContext) -> Result<bool, Error> {
+    Ok(is_offered(cx, BuiltInAction::ConfigureTotp) && !second_factor::login_needs_step_up(cx, OTP).await?)
+}
+
+/// Notes for the page whether it offers the removal.
+pub(super) async fn prepare(cx: &mut AuthContext) -> Result<(), Error> {
+    if may_remove(cx).await? {
+        cx.auth_session.notes.insert(MAY_REMOVE.to_owned(), String::new());
+    }
+    Ok(())
+}
+
+/// Returns the apps that the page offers to remove. The credentials must be loaded.
+pub(in crate::actions) fn removable(cx: &AuthContext) -> Vec<&CredentialSummary> {
+    if !cx.auth_session.notes.contains_key(MAY_REMOVE) {
+        return Vec::new();
+    }
+    cx.credentials.iter().flatten().filter(|held| held.kind == OTP).collect()
+}
+
+/// Deletes the apps that the user has ticked. Returns `false` if the login's link was used in the meantime.
+pub(super) async fn remove_ticked(
+    cx: &mut AuthContext,
+    user: &UserRecord,
+    form: &Fields,
+) -> Result<bool, Error> {
+    let ticked = removable(cx).into_iter().filter(|app| form.has(&format!("{CHECKBOX}{}", app.id)));
+    let ticked: Vec<CredentialSummary> = ticked.cloned().collect();
+    if ticked.is_empty() || !may_remove(cx).await? {
+        return Ok(true);
+    }
+    if !cx.take_link().await? {
+        return Ok(false);
+    }
+
+    let realm = &cx.browser.realm;
+    let owner = Actor::user(&realm.id, &user.user.id);
+    for app in &ticked {
+        match cx.core().delete_credential(&owner, realm, &user.user.id, &app.id).await {
+            Ok(()) => delete_credential::emit(cx, app, None),
+            // The form was submitted twice.
+            Err(Error::NotFound(_)) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(true)
+}

@@ -1,0 +1,84 @@
+//! Lets a user who waits for a verification email correct the address that they typed.
+//!
+//! Each way leads to a form that the user could have reached anyway, so all of its checks apply to the new address.
+
+use axum::response::Response;
+use keyraft_core::{
+    Error, UserRecord,
+    account::own_email,
+    identity::actor::{Actor, RequestInfo},
+};
+use keyraft_model::EventType;
+use keyraft_realm::{required_actions::BuiltInAction, user_profile};
+
+use crate::{auth_context::AuthContext, auth_session::FlowBinding, view::Notice};
+
+/// The name of the button.
+pub(super) const BUTTON: &str = "wrong-address";
+
+/// A way to another address.
+#[derive(Clone, Copy)]
+pub(super) enum Correction {
+    /// The registration of this login is withdrawn, and its form is shown again.
+    RegisterAgain,
+    /// This action asks for the address.
+    Action(BuiltInAction),
+}
+
+/// Returns the way to correct the user's address. One that they did not type is an administrator's to correct.
+pub(super) fn correction(cx: &AuthContext, user: &UserRecord) -> Option<Correction> {
+    if !user.user.has_typed_email() || cx.auth_session.link.is_some() {
+        return None;
+    }
+
+    let realm = &cx.browser.realm;
+    if cx.auth_session.binding == FlowBinding::Registration {
+        // Where a password works before the address is verified, the user may have signed in elsewhere since, and the
+        // account is more than a filled form.
+        let is_unused = cx.credentials.as_ref().is_some_and(Vec::is_empty) || realm.verify_email;
+        return (is_unused && realm.registration_allowed).then_some(Correction::RegisterAgain);
+    }
+    if own_email::may_change(realm, &user.user) {
+        return Some(Correction::Action(BuiltInAction::UpdateEmail));
+    }
+
+    let priority = |action: BuiltInAction| Some(action.enabled_in(&realm.required_actions)?.priority);
+    let comes_first = priority(BuiltInAction::UpdateProfile)? < priority(BuiltInAction::VerifyEmail)?;
+    let is_editable = own_email::may_edit(realm, &user.user) && !realm.profile().guards_email;
+    (comes_first && is_editable).then_some(Correction::Action(BuiltInAction::UpdateProfile))
+}
+
+/// Takes the user to the form for their address.
+pub(super) async fn correct(
+    cx: &mut AuthContext,
+    user: &UserRecord,
+    correction: Correction,
+) -> Result<Response, Error> {
+    let notice = match correction {
+        Correction::Action(action) => {
+            cx.auth_session.pending_actions.push(action.alias().to_owned());
+            Notice::None
+        }
+        Correction::RegisterAgain => {
+            withdraw(cx, user).await?;
+            cx.enter_new_tab(FlowBinding::Registration);
+            Notice::Profile(user_profile::values_of(&user.user), Vec::new())
+        }
+    };
+    Box::pin(cx.next_with_notice(notice)).await
+}
+
+async fn withdraw(cx: &AuthContext, user: &UserRecord) -> Result<(), Error> {
+    let realm = &cx.browser.realm;
+    let origin = &cx.browser.origin;
+    let owner = Actor::user(&realm.id, &user.user.id).with_request(RequestInfo {
+        ip: origin.client_ip.to_string(),
+        issuer: Some(origin.issuer(&realm.settings)),
+        ..RequestInfo::default()
+    });
+    Box::pin(cx.core().withdraw_registration(&owner, realm, &user.user.id)).await?;
+
+    let details = [("reason", "mistyped_address"), ("username", user.user.username.as_str())];
+    cx.event(EventType::DeleteAccount, None, &details);
+    Ok(())
+}

@@ -1,0 +1,157 @@
+//! Keeps the values of a profile that the user did not touch.
+//!
+//! A browser changes some values by itself. It rewrites line breaks, and an `<input>` such as a date replaces a value that
+//! it cannot show (HTML's value sanitization algorithm).
+
+use crate::pages::ProfileField;
+
+/// Whether `submitted` is what a form sends for `stored` if the user leaves its field alone. `input_type` is the
+/// attribute's annotation. Submitted values are trimmed, and none is empty.
+pub(super) fn is_submitted_as(stored: &[String], submitted: &[String], input_type: &str) -> bool {
+    // A text area sends each line break as CR LF, and a single line drops it.
+    let has_lines = matches!(input_type, "textarea" | "hidden") && stored.len() < 2;
+    let line_break = if has_lines { "\n" } else { "" };
+    let comparable = |values: &[String]| {
+        let values = values.iter().map(|value| value.trim()).filter(|value| !value.is_empty());
+        let mut values: Vec<_> =
+            values.map(|value| value.replace("\r\n", "\n").replace(['\r', '\n'], line_break)).collect();
+        // Choices are sent in the order of their options.
+        if input_type.starts_with("multiselect") {
+            values.sort();
+        }
+        values
+    };
+    // An empty field always clears the attribute, so that a blank value does not pass for a required one.
+    !submitted.is_empty() && comparable(stored) == comparable(submitted)
+}
+
+/// Whether an `<input>` of the field's kind submits the field's values as they are.
+pub(super) fn keeps_values(field: &ProfileField) -> bool {
+    std::iter::once(&field.value).chain(&field.more_values).all(|value| keeps(field, value))
+}
+
+fn keeps(field: &ProfileField, value: &str) -> bool {
+    if value.is_empty() {
+        // These two cannot be empty, and would give an optional attribute a value.
+        return field.required || !matches!(field.kind, "range" | "color");
+    }
+    match field.kind {
+        "number" => number(value).is_some(),
+        "range" => is_on_slider(field, value),
+        "color" => is_color(value),
+        "date" => is_date(value),
+        "month" => is_date(&format!("{value}-01")),
+        "week" => is_week(value),
+        "time" => is_time(value),
+        "datetime-local" => value.split_once('T').is_some_and(|(date, time)| is_date(date) && is_time(time)),
+        _ => true,
+    }
+}
+
+fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// Parses a decimal number as HTML writes it.
+fn number(text: &str) -> Option<f64> {
+    let unsigned = text.strip_prefix('-').unwrap_or(text);
+    if !unsigned.splitn(2, '.').all(is_digits) {
+        return None;
+    }
+    text.parse().ok().filter(|number: &f64| number.is_finite())
+}
+
+/// A slider moves a value to the nearest of its steps.
+fn is_on_slider(field: &ProfileField, value: &str) -> bool {
+    const ROUNDING_ERROR: f64 = 1e-9;
+
+    let setting = |name: &str| {
+        field.html_attributes.iter().find(|(key, _)| *key == name).and_then(|(_, text)| number(text))
+    };
+    let Some(value) = number(value) else { return false };
+    let min = setting("min").unwrap_or(0.0);
+    let max = setting("max").unwrap_or(100.0);
+    let steps = (value - min) / setting("step").unwrap_or(1.0);
+    (min..=max).contains(&value) && (steps - steps.round()).abs() < ROUNDING_ERROR
+}
+
+/// A colour picker writes `#rrggbb` in lower case.
+fn is_color(text: &str) -> bool {
+    let Some(digits) = text.strip_prefix('#') else { return false };
+    digits.len() == 6 && digits.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
+}
+
+/// Parses a number of exactly `length` digits.
+fn fixed(text: &str, length: usize) -> Option<u32> {
+    if text.len() == length && is_digits(text) { text.parse().ok() } else { None }
+}
+
+fn is_date(text: &str) -> bool {
+    let parts: Vec<_> = text.splitn(3, '-').collect();
+    let [year, month, day] = parts[..] else { return false };
+    let (Some(year), Some(month), Some(day)) = (fixed(year, 4), fixed(month, 2), fixed(day, 2)) else {
+        return false;
+    };
+    let is_leap_year = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
+    let days = match month {
+        2 if is_leap_year => 29,
+        2 => 28,
+        4 | 6 | 9 | 11 => 30,
+        _ => 31,
+    };
+    year > 0 && (1..=12).contains(&month) && (1..=days).contains(&day)
+}
+
+/// Only some years have a week 53, so that one is shown as text.
+fn is_week(text: &str) -> bool {
+    let Some((year, week)) = text.split_once("-W") else { return false };
+    fixed(year, 4).is_some_and(|year| year > 0) && fixed(week, 2).is_some_and(|week| (1..=52).contains(&week))
+}
+
+/// A time with seconds is shown as text, because a browser may drop them.
+fn is_time(text: &str) -> bool {
+    let Some((hour, minute)) = text.split_once(':') else { return false };
+    fixed(hour, 2).is_some_and(|hour| hour < 24) && fixed(minute, 2).is_some_and(|minute| minute < 60)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn input_type_is_used_only_for_a_value_that_it_keeps() {
+        for (kind, kept, changed) in [
+            ("date", "2024-02-29", "2023-02-29"),
+            ("date", "", "29.02.2024"),
+            ("month", "2024-12", "2024-13"),
+            ("week", "2024-W09", "2024-W9"),
+            ("time", "23:59", "9:00"),
+            ("datetime-local", "2024-01-31T09:00", "2024-01-31T09:00:00Z"),
+            ("number", "-1.5", "1,5"),
+            ("range", "100", "101"),
+            ("range", "7", "7.5"),
+            ("range", "0", ""),
+            ("color", "#00ff7f", "#00FF7F"),
+        ] {
+            let field = |value| ProfileField { kind, ..ProfileField::text("name", "Name", value) };
+
+            assert!(keeps_values(&field(kept)), "{kind} {kept}");
+            assert!(!keeps_values(&field(changed)), "{kind} {changed}");
+        }
+    }
+
+    #[test]
+    fn only_the_changes_of_a_browser_count_as_untouched() {
+        let is_untouched = |stored: &[&str], submitted: &[&str], input_type| {
+            let owned = |values: &[&str]| values.iter().map(|value| (*value).to_owned()).collect::<Vec<_>>();
+            is_submitted_as(&owned(stored), &owned(submitted), input_type)
+        };
+
+        assert!(is_untouched(&[" a\nb"], &["ab"], "text"));
+        assert!(is_untouched(&["\na\nb"], &["a\r\nb"], "textarea"));
+        assert!(is_untouched(&["b", "a"], &["a", "b"], "multiselect"));
+        assert!(!is_untouched(&["a\nb"], &["ab"], "textarea"));
+        assert!(!is_untouched(&["b", "a"], &["a", "b"], "text"));
+        assert!(!is_untouched(&[" "], &[], "text"));
+    }
+}
