@@ -348,7 +348,8 @@ async fn invitation_admits_its_reader_and_not_the_stranger_who_typed_the_address
     club.invite(&[("email", "lee@example.com")]).await?;
     sign_up("trudy", "lee@example.com").await?;
     let mut lee = Agent::new(&keyraft);
-    let form = lee.open(&mailbox.get(1).await?.link()?).await?;
+    let page = lee.open(&mailbox.get(1).await?.link()?).await?;
+    let form = lee.open(&page.link("registrations")?).await?;
     register(&mut lee, &form, "lee", &[]).await?;
 
     // A user who typed their own address keeps their account, and has now proved the address.

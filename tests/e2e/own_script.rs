@@ -311,3 +311,24 @@ async fn search_finds_a_name_of_several_words() -> Result<()> {
     assert!(usernames(&realm, "/users?search=de%20ruin").await?.is_empty());
     Ok(())
 }
+
+#[tokio::test]
+async fn many_lookalikes_hide_no_holder_of_a_name() -> Result<()> {
+    let keyraft = keyraft().await?;
+    if keyraft.skip_unless_own() {
+        return Ok(()); // Keycloak compares names as text
+    }
+    // Each bit of the number makes one letter a full-width one.
+    let local_part = |number: u32| -> String {
+        let letter = |at: u32| char::from_u32(if number >> at & 1 == 1 { 0xff41 } else { 0x61 } + at);
+        (0..7).filter_map(letter).collect()
+    };
+    let user = |number| json!({ "username": format!("user{number}"), "email": format!("{}@bücher.example", local_part(number)) });
+    let users: Vec<Value> = (0..120).rev().map(user).collect();
+    let realm = keyraft.realm("lookalikes", json!({ "users": users })).await?;
+
+    let second = json!({ "username": "new", "email": "abcdefg@xn--bcher-kva.example" });
+
+    assert_eq!(status_of(&realm, Method::POST, "/users", second).await?, 409);
+    Ok(())
+}

@@ -160,9 +160,14 @@ pub(crate) fn email_row(signed_in: &SignedInUser<'_>, name_key: &str) -> Row {
         (is_in_form && signed_in.place != Place::Profile).then(|| signed_in.url(""))
     };
     let change = href.map(|href| Button::new(t, "accountChangeEmail", href));
+
+    let mut facts = vec![account.email().map_or_else(|| t.html("notSet", &[]), Html::escaped)];
+    if account.user.user.email_verified && confirm_button(signed_in).is_some() {
+        facts.push(t.html("emailConfirmedElsewhere", &[]));
+    }
     Row {
         name: t.get(name_key).into_owned(),
-        facts: vec![account.email().map_or_else(|| t.html("notSet", &[]), Html::escaped)],
+        facts,
         status: email_status(signed_in),
         buttons: confirm_button(signed_in).into_iter().chain(change).collect(),
         ..Row::default()

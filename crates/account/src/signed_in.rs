@@ -52,8 +52,15 @@ pub(crate) fn error_page(
         let t = frame.t;
         let key = cause.key.as_str();
         let sentence = t.get(key);
-        let advice = keyraft_web::pages::advice(t, key, "");
+        // The holder of a set-up link has no account, so neither their account pages nor an administrator can help.
+        let is_set_up_link = key == PageError::StaleInviteOrgLink.as_str();
+        let advice = if is_set_up_link {
+            Some(t.get("linkAskSender"))
+        } else {
+            keyraft_web::pages::advice(t, key, "")
+        };
         let page = ErrorPage {
+            true_cause: None,
             t,
             frame,
             sentence: &sentence,
@@ -62,7 +69,7 @@ pub(crate) fn error_page(
             id: request.id,
             at: request.origin.at,
             back: None,
-            restart: Some(&home),
+            restart: (!is_set_up_link).then_some(&home),
         };
         page.respond(&HeaderMap::new(), status)
     })

@@ -395,12 +395,14 @@ pub(crate) async fn confirm(
     Ok(cx.with_cookies(view::confirm_link(cx, what, &href)))
 }
 
-/// Handles an expired link. In the browser that requested it, the login restarts.
+/// Handles an expired link. In the browser that requested it, the login or the password reset restarts.
 async fn expired(login: &Login, req: &BrowserRequest, token: &ActionToken) -> Result<Response, Error> {
     match resume(login, req, token).await? {
         Some((mut cx, true)) if cx.request.reset_only.is_none() => {
             emit_refusal(login, req, Some(token), EventError::ExpiredCode);
-            cx.enter_new_tab(FlowBinding::SignIn);
+            let is_reset =
+                token.purpose() == ActionTokenPurpose::ResetCredentials && req.realm.reset_password_allowed;
+            cx.enter_new_tab(if is_reset { FlowBinding::ResetCredentials } else { FlowBinding::SignIn });
             cx.next_with_notice(Notice::LinkExpired).await
         }
         _ => refuse(login, req, Some(token), Mishap::Expired).await,

@@ -26,9 +26,10 @@ use http::StatusCode;
 use keyraft_cluster::session::SessionKind;
 use keyraft_core::{
     Error, UserRecord,
+    account::own_email,
     auth::account_setup::{self, FlowLogin},
 };
-use keyraft_model::{PageError, action_id, credential_type};
+use keyraft_model::{PageError, action_id, credential_type, credential_type::RECOVERY_CODES};
 use keyraft_realm::{required_actions::BuiltInAction, user_profile::ProfileFault};
 use keyraft_web::Fields;
 
@@ -241,7 +242,15 @@ pub(crate) async fn due(
     // A new account has no owner until its email address is verified, so no credential may be set before that.
     let is_new = cx.auth_session.binding == FlowBinding::Registration;
     enabled.sort_by_key(|action| {
-        (!(is_new && action.alias == BuiltInAction::VerifyEmail.alias()), action.priority)
+        let alias = action.alias.as_str();
+        let corrects_address = [action_id::UPDATE_EMAIL, action_id::UPDATE_PROFILE].contains(&alias)
+            && cx.auth_session.pending_actions.contains(&action.alias);
+        let rank = match alias {
+            _ if is_new && corrects_address => 0,
+            action_id::VERIFY_EMAIL if is_new => 1,
+            _ => 2,
+        };
+        (rank, action.priority)
     });
     let Some(first) = enabled.into_iter().find(|action| names.contains(action.alias.as_str())) else {
         return Ok(Ok(None));
@@ -328,6 +337,13 @@ pub(crate) async fn submit(
 async fn complete(cx: &mut AuthContext, action: BuiltInAction, user: &UserRecord) -> Result<(), Error> {
     cx.core().remove_required_action(&cx.browser.realm, &user.user.id, action.alias()).await?;
     cx.note_done(action.alias());
+    // A login asks for the first of the user's factors. Codes that stood in for a lost one, or for a passkey, must not
+    // come before the new one.
+    let has_backup_codes = crate::second_factor::holds(cx, RECOVERY_CODES)
+        && (user.user.has_codes_as_backup() || cx.auth_session.binding == FlowBinding::ResetCredentials);
+    if action.enrols().is_some() && has_backup_codes {
+        cx.core().put_recovery_codes_last(&cx.browser.realm, &user.user.id).await?;
+    }
     reload(cx, user).await?;
     if let Some(kind) = action.enrols() {
         cx.pass_steps_of(kind).await?;
@@ -378,6 +394,11 @@ pub(crate) async fn end_others(cx: &AuthContext, user: &UserRecord) -> Result<()
     let own = cx.identity.as_ref().map(|identity| identity.session.sid.clone());
     let sessions = &cx.core().sessions;
     let realm = &cx.browser.realm.id;
+
+    // One of the other sessions may have entered the pending address.
+    if own_email::pending(&user.user).is_some() {
+        cx.core().set_pending_email(&cx.browser.realm, &user.user.id, None).await?;
+    }
 
     let mut others = Vec::new();
     for session in

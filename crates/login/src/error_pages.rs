@@ -145,6 +145,7 @@ fn render(
     let text = t.with(key, &[sentence.argument]);
     let advice = advice(t, key, sentence.argument);
     let page = ErrorPage {
+        true_cause: None,
         t,
         frame,
         sentence: &text,
@@ -164,6 +165,7 @@ pub fn description(req: &RealmRequest, query: &Fields, text: &str, client: Optio
     let frame = frame_of_client(req, query, &t, client);
     let back = home(req, client);
     let page = ErrorPage {
+        true_cause: None,
         t: &t,
         frame: &frame,
         sentence: text,

@@ -67,13 +67,13 @@ pub(crate) async fn join(cx: AuthContext, verified_link: VerifiedLink) -> Result
     }
     let invited = match Invited::of_link(&core, &realm, token, cx.now).await? {
         Ok(invited) => invited,
-        Err(key) => {
-            refused(if key == PageError::OrgDisabled {
-                EventError::OrgDisabled
-            } else {
-                EventError::InvalidToken
-            });
-            return Ok(view::error(&cx, StatusCode::BAD_REQUEST, key));
+        Err(PageError::OrgDisabled) => {
+            refused(EventError::OrgDisabled);
+            return Ok(view::error(&cx, StatusCode::BAD_REQUEST, PageError::OrgDisabled));
+        }
+        Err(_) => {
+            refused(EventError::InvalidToken);
+            return Ok(view::link_error(&cx, Mishap::StaleInvitation, token));
         }
     };
     if !is_signed_in && may_be_strangers(&cx, &invited, &user.user).await? {
@@ -82,7 +82,7 @@ pub(crate) async fn join(cx: AuthContext, verified_link: VerifiedLink) -> Result
             let href = registration_link(&cx, token).await?;
             return Ok(view::sign_in_or_register(&cx, &invited.organization, &href));
         }
-        return Ok(view::error(&cx, StatusCode::FORBIDDEN, PageError::OrgInviteSignInFirst));
+        return Ok(view::sign_in_first(&cx, &invited.organization));
     }
     if !verified_link.is_own {
         return confirm(&cx, &verified_link, Confirmation::Membership(&invited.organization)).await;
@@ -92,7 +92,7 @@ pub(crate) async fn join(cx: AuthContext, verified_link: VerifiedLink) -> Result
         // A concurrent request won, or the link was opened twice at once.
         Err(Error::NotFound(_) | Error::Conflict { .. }) => {
             refused(EventError::InvalidToken);
-            return Ok(view::error(&cx, StatusCode::BAD_REQUEST, PageError::StaleInviteOrgLink));
+            return Ok(view::link_error(&cx, Mishap::StaleInvitation, token));
         }
         Err(error) => return Err(error),
     }
@@ -171,6 +171,10 @@ async fn handle(login: &Login, req: &BrowserRequest) -> Result<Response, Error> 
     };
     let invited = match Invited::of_link(core, realm, &token, now).await? {
         Ok(invited) => invited,
+        Err(PageError::StaleInviteOrgLink) => {
+            let client = core.client(realm, &token.azp).await?;
+            return Ok(view::link_error_at(req, Mishap::StaleInvitation, Some(&token), client.as_deref()));
+        }
         Err(key) => return refuse(key),
     };
     let Some(client) = core.client(realm, &token.azp).await? else {

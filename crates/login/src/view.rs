@@ -25,7 +25,7 @@ pub(crate) use self::{
     },
     links::{
         Confirmation, account_updated, confirm_link, email_verified, handover_warning, info, invitation_sent,
-        link_sent, sign_in_or_provider, sign_in_or_register, way_back,
+        link_sent, sign_in_first, sign_in_or_provider, sign_in_or_register, way_back,
     },
     steps::{StepForm, app_name, name_of, name_to_fill, remember, select_authenticator, step},
 };

@@ -5,6 +5,7 @@ mod end_dates;
 mod invitation;
 mod leaving;
 mod recovery_codes;
+mod registration;
 mod sources;
 
 use serde::{Deserialize, Serialize};

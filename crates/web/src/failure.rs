@@ -136,6 +136,7 @@ fn page_in(frame: &Frame<'_>, status: StatusCode, cause: ErrorCause, id: Option<
     let advice = t.get("tryAgainLater");
     let sentence = t.get(&cause.key).into_owned();
     let page = ErrorPage {
+        true_cause: None,
         t,
         frame,
         sentence: &sentence,

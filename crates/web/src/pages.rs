@@ -30,6 +30,8 @@ pub struct ErrorPage<'a> {
     pub frame: &'a Frame<'a>,
     /// The error message.
     pub sentence: &'a str,
+    /// The text that people read instead, where Keycloak's message misleads. Scripts still find that on the page.
+    pub true_cause: Option<&'a str>,
     /// Advice on what to do.
     pub advice: Option<&'a str>,
     /// The cause, which administrators find by the id.
@@ -100,9 +102,11 @@ impl LoginPage for ErrorPage<'_> {
 
     fn describe(&self, context: &mut PageContext) {
         context.message(Some(Tone::Error), self.sentence);
+        let advice = self.true_cause.into_iter().chain(self.advice).collect::<Vec<_>>().join(" ");
+        let advice = Some(advice).filter(|text| !text.is_empty());
         context.add(json!({
             "client": { "baseUrl": self.back },
-            "details": { "advice": self.advice, "requestId": self.id.to_string(), "restartUrl": self.restart },
+            "details": { "advice": advice, "requestId": self.id.to_string(), "restartUrl": self.restart },
         }));
     }
 }

@@ -157,3 +157,25 @@ async fn reset_signs_in_a_user_whom_the_browser_flow_does_not_deny() -> Result<(
     assert!(has_code(&done), "{}", done.body);
     Ok(())
 }
+
+#[tokio::test]
+async fn reset_is_no_way_round_the_session_limit_of_the_browser_flow() -> Result<()> {
+    let keyraft = keyraft().await?;
+    if keyraft.skip_unless_own() {
+        return Ok(()); // Keycloak signs the user in
+    }
+    let mailbox = Mailbox::start().await?;
+    let flows = [
+        ("browserFlow", "R up, R user-session-limits(userRealmLimit=1;behavior=Deny_new_session)"),
+        ("resetCredentialsFlow", "R choose, R mail, R reset-pw"),
+    ];
+    let settings = json!({ "resetPasswordAllowed": true, "smtpServer": mailbox.settings() });
+    let realm = realm_with(&keyraft, &flows, settings).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    realm.person("alice").await?;
+
+    let page = reset(&mut Agent::new(&keyraft), &shop.authorize(&[])?, &mailbox).await?;
+
+    assert_page(&page, 200, "Sign in to continue");
+    Ok(())
+}

@@ -5,7 +5,7 @@ use http::Method;
 use keyraft_harness::{Mailbox, Person, Realm};
 use serde_json::{Value, json};
 
-use super::{after_password, browser, confirm, realm};
+use super::{PASSWORD, after_password, browser, confirm, realm};
 use crate::{
     flow_engine::{assert_page, has_code, submit},
     in_process,
@@ -131,5 +131,30 @@ async fn incomplete_profile_opens_without_errors() -> Result<()> {
     assert!(opened.form()?.has("firstName") && !opened.body.contains("Error:"), "{}", opened.body);
     assert!(!opened.body.contains("aria-invalid=\"true\""), "{}", opened.body);
     assert_page(&submitted, 200, "aria-invalid=\"true\"");
+    Ok(())
+}
+
+#[tokio::test]
+async fn new_password_voids_the_address_that_an_intruder_entered() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
+    let realm = realm(&keyraft, &mailbox, json!({"verifyEmail": true})).await?;
+    let password = json!({"type": "password", "value": PASSWORD});
+
+    for (name, rest, body) in
+        [("ann", "/reset-password", password.clone()), ("ben", "", json!({"credentials": [password]}))]
+    {
+        let person = realm.person_with(name, json!({"emailVerified": true})).await?;
+        let sent = mailbox.all().len();
+        let mut intruder = browser(&keyraft);
+        let page = intruder.sign_in_to(&format!("{}/account/profile", realm.issuer()), &person).await?;
+        submit(&mut intruder, &page, &[("email", NEW)]).await?;
+        let asked = intruder.open(&mailbox.get(sent).await?.link()?).await?;
+
+        keyraft.admin(Method::PUT, &realm.path(&format!("/users/{}{rest}", person.id)), Some(body)).await?;
+
+        assert_eq!(confirm(&mut intruder, &asked).await?.status, 400, "{name}");
+        assert_eq!(address_of(&realm, &person).await?.0, format!("{name}@example.com"));
+    }
     Ok(())
 }

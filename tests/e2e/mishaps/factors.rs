@@ -1,7 +1,10 @@
 //! A lost authenticator app or passkey.
 
 use anyhow::Result;
-use keyraft_harness::{Agent, Answer, KeyAlgorithm, Mailbox, Person, Realm, SecurityKey, WebAuthnPage};
+use http::Method;
+use keyraft_harness::{
+    Agent, Answer, KeyAlgorithm, Mailbox, Person, Realm, SecurityKey, WebAuthnPage, base32, code_now,
+};
 use serde_json::{Value, json};
 
 use super::{NEW_PASSWORD, PASSWORD, after_password, browser, press, realm};
@@ -81,6 +84,29 @@ async fn reset_with_a_recovery_code_removes_the_lost_app_and_needs_no_new_one() 
 }
 
 #[tokio::test]
+async fn app_that_replaces_the_lost_one_is_asked_for_before_the_codes() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
+    let realm = realm(&keyraft, &mailbox, json!({})).await?;
+    protect(&realm).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let ann = ann_with(&realm, &[otp(), fixture::credential()]).await?;
+    let mut agent = browser(&keyraft);
+    let asked = open_reset_link(&mut agent, &shop, &mailbox).await?;
+    let offer = use_recovery_code(&mut agent, &asked, fixture::CODES[0]).await?;
+
+    let secret =
+        offer.form()?.fields.into_iter().find(|(name, _)| name == "totpSecret").unwrap_or_default().1;
+    let code = code_now(&base32(secret.as_bytes()));
+    let form = submit(&mut agent, &offer, &[("totp", &code), ("userLabel", "new phone")]).await?;
+    submit(&mut agent, &form, &NEW_PASSWORD).await?;
+
+    assert_eq!(credential_types(&realm, &ann).await?, ["otp", "password", "recovery-authn-codes"]);
+    assert!(after_password(&mut browser(&keyraft), &shop, "ann", PASSWORD).await?.form()?.has("otp"));
+    Ok(())
+}
+
+#[tokio::test]
 async fn mailbox_alone_neither_removes_an_app_nor_skips_the_new_one() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -147,5 +173,15 @@ async fn codes_come_with_the_first_passkey_and_replace_it_in_a_reset() -> Result
     assert!(!asked.body.contains("password-new"), "the link alone sets no password");
     let form = use_recovery_code(&mut agent, &asked, codes.split(',').next().unwrap_or_default()).await?;
     assert!(form.form()?.has("password-new"), "{}", form.body);
+
+    let credentials = realm.path(&format!("/users/{}/credentials", ann.id));
+    let passkey = column(&keyraft.read(&credentials).await?, "/id").remove(1);
+    keyraft.admin(Method::DELETE, &format!("{credentials}/{passkey}"), None).await?;
+    let next = after_password(&mut browser(&keyraft), &shop, "ann", &ann.password).await?;
+    assert!(
+        next.form()?.has("recoveryCodeInput"),
+        "without a passkey, the codes are a factor: {}",
+        next.body
+    );
     Ok(())
 }

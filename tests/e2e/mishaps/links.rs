@@ -77,11 +77,11 @@ impl<'a> Sender<'a> {
             Link::Verification => drop(call(Method::PUT, "send-verify-email", None).await?),
             Link::NewAddress => self.change_address(&person).await?,
             Link::Actions => {
-                drop(call(Method::PUT, "execute-actions-email", Some(json!(["UPDATE_PASSWORD"]))).await?)
+                call(Method::PUT, "execute-actions-email", Some(json!(["UPDATE_PASSWORD"]))).await?;
             }
             Link::Welcome => drop(call(Method::POST, "invitation", Some(json!({}))).await?),
             Link::Membership | Link::MembershipWithoutAccount => {
-                self.club.invite(&[("email", &address)]).await?
+                self.club.invite(&[("email", &address)]).await?;
             }
         }
         Ok((self.link_after(sent).await?, path))
@@ -178,6 +178,7 @@ async fn late_link_says_so_and_names_the_way_to_a_new_one() -> Result<()> {
 #[tokio::test]
 async fn link_works_in_another_browser_and_says_when_it_is_used_twice() -> Result<()> {
     const USED: &str = "The link was already used";
+    const SIGN_IN_OR_ASK: &str = "sign in. Otherwise ask the person who sent it";
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
     let realm = realm(&keyraft, &mailbox, settings()).await?;
@@ -187,10 +188,10 @@ async fn link_works_in_another_browser_and_says_when_it_is_used_twice() -> Resul
         (Link::Reset, 400, [USED, START_AGAIN]),
         (Link::Verification, 200, ["verified already", "href"]),
         (Link::NewAddress, 400, [USED, START_AGAIN]),
-        (Link::Actions, 400, [USED, ASK_SENDER]),
-        (Link::Welcome, 400, [USED, ASK_SENDER]),
+        (Link::Actions, 400, [USED, SIGN_IN_OR_ASK]),
+        (Link::Welcome, 400, [USED, SIGN_IN_OR_ASK]),
         (Link::Membership, 400, ["already a member", "club"]),
-        (Link::MembershipWithoutAccount, 400, ["no longer valid", ASK_ADMINISTRATOR]),
+        (Link::MembershipWithoutAccount, 400, [USED, SIGN_IN_OR_ASK]),
     ] {
         let (url, _) = sender.send(link).await?;
 
@@ -270,5 +271,25 @@ async fn invitation_whose_address_got_an_account_makes_that_user_a_member() -> R
     let members = keyraft.read(&realm.path(&format!("/organizations/{}/members", sender.club.id))).await?;
     assert_eq!(members[0]["id"], kim.id);
     assert!(next.form()?.has("username"), "the link signs nobody in: {}", next.body);
+    Ok(())
+}
+
+#[tokio::test]
+async fn late_reset_link_opens_the_form_again_in_the_browser_that_asked_for_it() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
+    let realm = realm(&keyraft, &mailbox, json!({})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    realm.person("ann").await?;
+    let mut agent = browser(&keyraft);
+    crate::reset_links::request_reset(&mut agent, &shop, "ann").await?;
+    let late = mailbox.get(0).await?.link()?;
+    keyraft.advance(Duration::from_mins(10)).await?;
+
+    let form = agent.open(&late).await?;
+
+    assert_says(Link::Reset, &form, 200, ["The link has expired.", "Send me a link"]);
+    submit(&mut agent, &form, &[("username", "ann")]).await?;
+    assert!(agent.open(&mailbox.get(1).await?.link()?).await?.form()?.has("password-new"));
     Ok(())
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
+use http::Method;
 use keyraft_harness::{Agent, Answer, Mailbox};
 use serde_json::{Value, json};
 
@@ -23,7 +24,13 @@ async fn register(agent: &mut Agent, shop: &Shop<'_>, address: &str) -> Result<A
     submit(
         agent,
         &page,
-        &[("username", "kim"), ("email", address), ("firstName", "Kim"), ("lastName", "Ray")],
+        &[
+            ("username", "kim"),
+            ("email", address),
+            ("firstName", "Kim"),
+            ("lastName", "Ray"),
+            ("password", PASSWORD),
+        ],
     )
     .await
 }
@@ -76,6 +83,14 @@ async fn verification_link_sends_a_password_link_only_while_there_is_no_password
 
     assert!(has_code(&after_password(&mut browser(&keyraft), &shop, "kim", PASSWORD).await?));
     assert_page(&browser(&keyraft).open(&link).await?, 200, "verified already");
+
+    // An administrator deletes the password, perhaps because they doubt the mailbox.
+    let id = column(&keyraft.read(&realm.path("/users")).await?, "/id").remove(0);
+    let user = realm.path(&format!("/users/{id}"));
+    let password = column(&keyraft.read(&format!("{user}/credentials")).await?, "/id").remove(0);
+    keyraft.admin(Method::DELETE, &format!("{user}/credentials/{password}"), None).await?;
+    keyraft.admin(Method::PUT, &user, Some(json!({"requiredActions": ["UPDATE_PASSWORD"]}))).await?;
+    assert_page(&browser(&keyraft).open(&link).await?, 200, "verified already");
     Ok(())
 }
 
@@ -113,5 +128,43 @@ async fn address_that_an_administrator_entered_is_theirs_to_correct() -> Result<
     assert_page(&waiting, 200, "Wrong address? Ask your administrator.");
     assert!(!pressed.form()?.has("email"), "{}", pressed.body);
     assert_eq!(keyraft.read(&realm.path("/users/count")).await?, 1);
+    Ok(())
+}
+
+#[tokio::test]
+async fn second_registration_of_a_name_says_how_to_go_on() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
+    let realm = realm(&keyraft, &mailbox, settings()).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    register(&mut browser(&keyraft), &shop, "kim@exmaple.com").await?;
+
+    let again = register(&mut browser(&keyraft), &shop, "kim@example.com").await?;
+
+    assert_page(&again, 200, "Have you registered before?");
+    Ok(())
+}
+
+#[tokio::test]
+async fn wrong_address_deletes_no_account_that_has_a_password() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let mailbox = Mailbox::start().await?;
+    let realm = realm(&keyraft, &mailbox, settings()).await?;
+    let steps = keyraft.read(&realm.path("/authentication/flows/registration/executions")).await?;
+    let is_password = |step: &&Value| step["providerId"] == "registration-password-action";
+    let step = steps.as_array().into_iter().flatten().find(is_password).and_then(|step| step["id"].as_str());
+    let config = json!({"alias": "early", "config": {"always_set_password_on_register_form": "true"}});
+    realm.create(&format!("/authentication/executions/{}/config", step.unwrap_or_default()), config).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let mut agent = browser(&keyraft);
+    let waiting = register(&mut agent, &shop, "kim@exmaple.com").await?;
+    let ids = async || anyhow::Ok(column(&keyraft.read(&realm.path("/users")).await?, "/id"));
+    let before = ids().await?;
+
+    let form = press(&mut agent, &waiting, "wrong-address").await?;
+    submit(&mut agent, &form, &[("email", "kim@example.com")]).await?;
+
+    assert_eq!((before.len(), ids().await?), (1, before));
+    assert_eq!(mailbox.get(1).await?.to, ["kim@example.com"]);
     Ok(())
 }

@@ -372,6 +372,7 @@ async fn reader_who_confirms_a_changed_address_does_not_pass_the_second_factor()
 
     let user = keyraft.read(&realm.path(&format!("/users/{}", alice.id))).await?;
     assert_eq!(json!([user["email"], user["emailVerified"]]), json!(["owner@example.com", true]));
+    assert_eq!(mailbox.get(1).await?.to, ["alice@example.com"], "the old address is told");
     let page = open_link(&mut reader, &shop, &mailbox, &alice, false).await?;
     assert!(page.form()?.has("otp"), "{}", page.body);
     Ok(())

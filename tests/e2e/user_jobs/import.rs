@@ -109,7 +109,7 @@ async fn import_invites_only_new_and_enabled_users() -> Result<()> {
     assert_eq!(column(&results, "/outcome"), ["created", "created", "skipped", "failed"]);
     let mails = mailbox.all();
     assert_eq!(mails.iter().flat_map(|mail| &mail.to).collect::<Vec<_>>(), ["ann@example.test"]);
-    assert_eq!(keyraft.http().get(mails[0].link()?).send().await?.status(), 200);
+    assert!(keyraft_harness::Agent::new(&keyraft).open(&mails[0].link()?).await?.form()?.has("password-new"));
     Ok(())
 }
 

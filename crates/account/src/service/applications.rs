@@ -117,7 +117,7 @@ impl Account {
 /// Returns a client's localized name, or else its client ID.
 pub(crate) fn display_name(t: &Messages, client: &Client) -> String {
     let name = client.name.as_deref().filter(|name| !name.trim().is_empty());
-    t.resolve(name.unwrap_or(&client.client_id)).into_owned()
+    t.client_name(name.unwrap_or(&client.client_id)).into_owned()
 }
 
 /// Returns the client's base URL, resolved against its root URL if it is relative.

@@ -26,6 +26,21 @@ pub fn permission_to_delete(kind: &str) -> Permission {
 }
 
 impl Core {
+    /// Moves a user's recovery codes behind their other credentials.
+    pub async fn put_recovery_codes_last(&self, realm: &RealmView, user: &UserId) -> Result<(), Error> {
+        self.write(async |tx| {
+            let held = credentials::list(&tx, &realm.id, user).await?;
+            let codes = held.iter().find(|held| held.value.kind == credential_type::RECOVERY_CODES);
+            if let (Some(codes), Some(last)) = (codes, held.last())
+                && codes.value.id != last.value.id
+            {
+                credentials::reorder(&tx, &realm.id, user, &codes.value.id, Some(&last.value.id)).await?;
+            }
+            Ok::<_, Error>(())
+        })
+        .await
+    }
+
     /// Adds a credential to a user's existing ones, and revokes their trusted devices.
     pub async fn add_credential(
         &self,

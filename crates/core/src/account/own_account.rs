@@ -45,7 +45,7 @@ impl Core {
     /// Deletes the account that the caller has just registered with a mistyped address, which frees its username.
     ///
     /// # Errors
-    /// [`Error::Denied`], also if the address is verified or an administrator has changed it; [`Error::NotFound`].
+    /// [`Error::Denied`], also after a first password, or if the address is verified or was changed for them; [`Error::NotFound`].
     pub async fn withdraw_registration(
         &self,
         actor: &Actor,
@@ -54,7 +54,7 @@ impl Core {
     ) -> Result<(), Error> {
         actor.require_self(realm, user)?;
         let record = self.user(realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
-        if !record.user.has_typed_email() {
+        if !record.user.has_typed_email() || !record.user.has_unfinished_registration() {
             return Err(Error::Denied("the registration is complete"));
         }
         self.delete_as_owner(actor, realm, user).await

@@ -266,7 +266,7 @@ impl ActionToken {
     /// # Errors
     /// As [`Core::sign_internal_token`].
     pub async fn sign(&self, core: &Core, realm: &RealmView) -> Result<String, Error> {
-        if self.pwv.is_some() || !self.sets_password() {
+        if self.pwv.is_some() || !self.ends_with_password() {
             return core.sign_internal_token(realm, self).await;
         }
         let user = UserId::from(self.sub.as_str());
@@ -284,8 +284,10 @@ impl ActionToken {
         core.sign_internal_token(realm, &bound).await
     }
 
-    fn sets_password(&self) -> bool {
-        self.purpose() == ActionTokenPurpose::ResetCredentials
+    /// Whether a new password voids the link.
+    fn ends_with_password(&self) -> bool {
+        // Prevents account takeover: an intruder who knew the old password may have asked for a link to their own address.
+        matches!(self.purpose(), ActionTokenPurpose::ResetCredentials | ActionTokenPurpose::UpdateEmail)
             || self.rqac.iter().flatten().any(|action| action == UPDATE_PASSWORD)
     }
 
@@ -388,7 +390,7 @@ impl Core {
         if self.is_revoked_after(realm, &user, issued).await? {
             return Ok(true);
         }
-        Ok(token.sets_password()
+        Ok(token.ends_with_password()
             && token.is_superseded(&self.credentials_with_federated(&realm.id, &user).await?))
     }
 

@@ -10,6 +10,7 @@ use keyraft_model::{
     action_id::UPDATE_PASSWORD,
     credential_type::{PASSWORD, PASSWORD_HISTORY},
     name_forms,
+    user_attribute::PENDING_EMAIL,
 };
 use keyraft_realm::{
     federation,
@@ -220,6 +221,9 @@ impl Core {
             replace(&tx, id, user, &credential, &policy, now).await?;
             let mut changed = found.value.clone();
             federation::leave_store(realm, &mut changed);
+            changed.finish_registration();
+            // An intruder who knew the old password may have entered the pending address.
+            changed.attributes.shift_remove(PENDING_EMAIL);
             changed.required_actions.retain(|action| action != UPDATE_PASSWORD);
             if temporary {
                 changed.required_actions.push(UPDATE_PASSWORD.to_owned());

@@ -168,6 +168,7 @@ impl Core {
                 vec![self.new_password(realm, password, now, &ip.to_string()).await?]
             }
             FirstPassword::Later => {
+                user.begin_registration();
                 user.required_actions.push(BuiltInAction::UpdatePassword.alias().to_owned());
                 Vec::new()
             }

@@ -79,7 +79,7 @@ async fn is_other_form_taken(
         Conflict::Email => is_email,
         _ => is_username,
     };
-    if !is_taken {
+    if !is_taken && !holders.is_incomplete {
         return Ok(false);
     }
 

@@ -1,6 +1,6 @@
 //! The reasons why an emailed link cannot be used, and what its reader can do instead.
 //!
-//! The error message is Keycloak's, because scripts look for it. The advice below it names the cause and the way on.
+//! The page has Keycloak's message, because scripts look for it. People read the true cause and the way on instead.
 
 use keyraft_core::{
     RealmView,
@@ -19,6 +19,8 @@ pub(crate) enum Mishap {
     Used,
     /// An invitation of a new user was accepted, revoked or replaced.
     Withdrawn,
+    /// An invitation to an organization was accepted, deleted or replaced.
+    StaleInvitation,
     /// The account no longer has the address that it was sent to.
     OtherAddress,
     /// The new address that it confirms is no longer the pending one.
@@ -41,6 +43,7 @@ impl Mishap {
             Self::OtherAddress if purpose == Some(ActionTokenPurpose::JoinOrganization) => {
                 PageError::StaleInviteOrgLink
             }
+            Self::StaleInvitation => PageError::StaleInviteOrgLink,
             Self::OtherAddress => PageError::InvalidEmail,
             Self::NotPending => PageError::StaleEmailVerificationLink,
             Self::NoAccount => PageError::InvalidUser,
@@ -65,44 +68,60 @@ impl Mishap {
 
     /// Returns the cause and the way on for the reader of a link of this realm.
     pub(crate) fn explain(self, t: &Messages, realm: &RealmView, token: Option<&ActionToken>) -> Explanation {
-        let only = |key: &str| Explanation { advice: Some(t.get(key).into_owned()), restart: None };
-        let cause = match self {
-            Self::Expired => "linkExpired",
-            Self::Used | Self::Withdrawn | Self::NotPending => "linkUsed",
-            Self::OtherAddress => "linkOtherAddress",
-            Self::Damaged => return only("linkDamaged"),
-            Self::NoAccount => return only("linkNoAccount"),
-            Self::NoClient => return only("askAdministrator"),
-            Self::ResetNotAllowed => return only("askForPassword"),
+        let way_on = || token.map_or(("linkAskSender", None), |token| self.remedy(realm, token));
+        let with_cause = |cause, (remedy, restart)| (Some(cause), Some(remedy), restart);
+        let (cause, advice, restart) = match self {
+            Self::Expired => with_cause("linkExpired", way_on()),
+            Self::Used | Self::Withdrawn | Self::NotPending | Self::StaleInvitation => {
+                with_cause("linkUsed", way_on())
+            }
+            Self::OtherAddress => with_cause("linkOtherAddress", way_on()),
+            Self::Damaged => (Some("linkDamaged"), None, None),
+            Self::NoAccount => (Some("linkNoAccount"), None, None),
+            Self::NoClient => (None, Some("askAdministrator"), None),
+            Self::ResetNotAllowed => (None, Some("askForPassword"), None),
             // Its message says whom to ask.
-            Self::AccountDisabled => return Explanation { advice: None, restart: None },
+            Self::AccountDisabled => (None, None, None),
         };
 
-        let (remedy, restart) = token.map_or(("linkAskSender", None), |token| remedy(realm, token));
-        Explanation { advice: Some(format!("{} {}", t.get(cause), t.get(remedy))), restart }
+        // A realm that has written its own message keeps it as the first line.
+        if t.is_custom(self.error(token).as_str()) {
+            let texts: Vec<_> = cause.into_iter().chain(advice).map(|key| t.get(key)).collect();
+            return Explanation {
+                cause: None,
+                advice: (!texts.is_empty()).then(|| texts.join(" ")),
+                restart,
+            };
+        }
+        let text = |key: &str| t.get(key).into_owned();
+        Explanation { cause: cause.map(text), advice: advice.map(text), restart }
+    }
+
+    /// Returns the message key of the way to a new link, and the URL at which it starts.
+    fn remedy(self, realm: &RealmView, token: &ActionToken) -> (&'static str, Option<String>) {
+        let issuer = &token.iss;
+        let may_be_done = matches!(self, Self::Used | Self::Withdrawn | Self::StaleInvitation);
+        match token.purpose() {
+            ActionTokenPurpose::ResetCredentials if realm.reset_password_allowed => {
+                let client_id = query_value(&token.azp);
+                let url = format!("{issuer}/login-actions/reset-credentials?client_id={client_id}");
+                ("linkStartAgain", Some(url))
+            }
+            ActionTokenPurpose::ResetCredentials => ("askForPassword", None),
+            ActionTokenPurpose::UpdateEmail => ("linkStartAgain", Some(format!("{issuer}/account/"))),
+            ActionTokenPurpose::VerifyEmail | ActionTokenPurpose::LinkIdentityProvider => {
+                ("linkSignInAgain", None)
+            }
+            ActionTokenPurpose::ExecuteActions | ActionTokenPurpose::JoinOrganization => {
+                (if may_be_done { "linkSignInOrAsk" } else { "linkAskSender" }, None)
+            }
+        }
     }
 }
 
-/// The advice of an error page, and the URL at which the reader can ask for a new link.
+/// The texts of an error page, and the URL at which the reader can ask for a new link.
 pub(crate) struct Explanation {
+    pub(crate) cause: Option<String>,
     pub(crate) advice: Option<String>,
     pub(crate) restart: Option<String>,
-}
-
-/// Returns the message key of the way to a new link, and the URL at which it starts.
-fn remedy(realm: &RealmView, token: &ActionToken) -> (&'static str, Option<String>) {
-    let issuer = &token.iss;
-    match token.purpose() {
-        ActionTokenPurpose::ResetCredentials if realm.reset_password_allowed => {
-            let client_id = query_value(&token.azp);
-            let url = format!("{issuer}/login-actions/reset-credentials?client_id={client_id}");
-            ("linkStartAgain", Some(url))
-        }
-        ActionTokenPurpose::ResetCredentials => ("askForPassword", None),
-        ActionTokenPurpose::UpdateEmail => ("linkStartAgain", Some(format!("{issuer}/account/"))),
-        ActionTokenPurpose::VerifyEmail | ActionTokenPurpose::LinkIdentityProvider => {
-            ("linkSignInAgain", None)
-        }
-        ActionTokenPurpose::ExecuteActions | ActionTokenPurpose::JoinOrganization => ("linkAskSender", None),
-    }
 }

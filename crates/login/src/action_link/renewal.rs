@@ -37,8 +37,8 @@ pub(super) fn lacks_first_password(realm: &RealmView, link: &VerifiedLink, now: 
     let user = &link.user.user;
     let issued = link.token.iat_ms.unwrap_or_else(|| UnixMs::from_secs(link.token.iat));
 
-    // An older account may have lost its password because an administrator doubts its mailbox.
-    let is_new = now < UnixMs(user.created_timestamp).plus(WINDOW);
+    // Any other account may have lost its password because an administrator doubts its mailbox.
+    let is_new = user.has_unfinished_registration() && now < UnixMs(user.created_timestamp).plus(WINDOW);
     is_new
         && user.email_verified
         && !user.is_revoked_after(issued)

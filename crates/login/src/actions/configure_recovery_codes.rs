@@ -143,11 +143,11 @@ impl RequiredAction for ConfigureRecoveryCodes {
                     Some(label).filter(|label| !label.is_empty()),
                     cx.now,
                 );
-                // First, so that the codes never exist without the record.
-                if cx.auth_session.notes.get(OFFERED).is_some_and(|kind| kind == WEBAUTHN_PASSWORDLESS) {
-                    cx.core()
-                        .change_user(&cx.browser.realm, &user.user.id, User::mark_codes_as_backup)
-                        .await?;
+                // First, so that the codes never exist with the record of an earlier set.
+                let is_backup = backs_up_passkey(cx, user);
+                if is_backup != user.user.has_codes_as_backup() {
+                    let record = |user: &mut User| user.set_codes_as_backup(is_backup);
+                    cx.core().change_user(&cx.browser.realm, &user.user.id, record).await?;
                 }
                 cx.core().replace_credential(&cx.browser.realm, &user.user.id, &set).await?;
                 cx.event(EventType::UpdateCredential, None, &EVENT_DETAILS);
@@ -200,6 +200,17 @@ pub(super) async fn offer_after(cx: &mut AuthContext, kind: &str) -> Result<(), 
         cx.auth_session.notes.insert(OFFERED.to_owned(), kind.to_owned());
     }
     Ok(())
+}
+
+/// Whether a new set of codes is only for the loss of a passkey: it was offered with one, or replaces such a set.
+fn backs_up_passkey(cx: &AuthContext, user: &UserRecord) -> bool {
+    let holds = |kind| second_factor::holds(cx, kind);
+    let follows_passkey =
+        cx.auth_session.notes.get(OFFERED).is_some_and(|kind| kind == WEBAUTHN_PASSWORDLESS);
+    let replaces_backup = user.user.has_codes_as_backup() && holds(RECOVERY_CODES);
+    let has_second_factor = [OTP, WEBAUTHN, SMS].into_iter().any(holds);
+
+    (follows_passkey || replaces_backup) && holds(WEBAUTHN_PASSWORDLESS) && !has_second_factor
 }
 
 /// Whether the loss of a passkey could lock the user out, because a password reset or a requirement asks for a factor.

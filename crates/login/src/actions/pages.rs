@@ -156,7 +156,7 @@ pub(super) fn update_password(cx: &AuthContext, user: &UserRecord, notice: &Noti
         }
         Notice::Problem(key) => Some(layout::Notice::new(layout::Tone::Error, t.get(key))),
         _ if cx.is_welcome() => Some(layout::Notice::new(
-            layout::Tone::Info,
+            layout::Tone::Done,
             t.with("welcomeChoosePassword", &[username]).into_owned(),
         )),
         // A voluntary change needs no "you must change your password" warning.

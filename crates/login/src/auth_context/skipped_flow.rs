@@ -27,11 +27,25 @@ impl AuthContext {
         has_override && self.browser_flow_alias() != self.browser.realm.browser_flow.as_str()
     }
 
+    /// Whether this is a reset whose own flow counts no sessions. A new user has none to count.
+    fn has_skipped_session_limit(&self) -> bool {
+        let realm = &self.browser.realm;
+        let counts_sessions = flow::has_step(
+            Flows::of(realm),
+            realm.reset_credentials_flow.as_str(),
+            Authenticator::SessionLimits,
+        );
+        self.auth_session.binding == FlowBinding::ResetCredentials && !counts_sessions
+    }
+
     /// Whether the browser flow has a step that would deny this user access, or a script that might.
     fn browser_flow_may_refuse(&self) -> bool {
         let alias = self.browser_flow_alias();
         let has_step = |step| flow::has_step(Flows::of(&self.browser.realm), &alias, step);
         if has_step(Authenticator::Script) {
+            return true;
+        }
+        if has_step(Authenticator::SessionLimits) && self.has_skipped_session_limit() {
             return true;
         }
         if !has_step(Authenticator::DenyAccess) && !has_step(Authenticator::RestrictClient) {

@@ -1,5 +1,6 @@
 //! `conditional-user-configured`: holds if the user has set up the other steps of the sub-flow.
 
+use keyraft_model::credential_type::WEBAUTHN_PASSWORDLESS;
 use keyraft_realm::flows::providers::Authenticator;
 
 use crate::flow::{
@@ -26,5 +27,6 @@ pub(super) fn holds(condition: NodeId, context: &Context<'_>) -> bool {
 /// Whether a step asks for recovery codes that the user has saved only for the loss of a passkey.
 fn is_only_backup(step: &Node<'_>, context: &Context<'_>) -> bool {
     step.authenticator() == Some(Authenticator::RecoveryCodeForm)
+        && context.facts.credentials.contains(&WEBAUTHN_PASSWORDLESS)
         && context.facts.user.is_some_and(|record| record.user.has_codes_as_backup())
 }

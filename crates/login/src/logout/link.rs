@@ -74,7 +74,7 @@ impl Logout<'_> {
     /// Renders the "signed out" page, with a link to `next` or else to the client.
     pub(super) fn signed_out_page(self, client: Option<&ClientView>, next: Option<String>) -> Response {
         let t = error_pages::texts_of_client(self.req, self.query, client);
-        let name = client.map(|client| t.resolve(client.client.title()).into_owned());
+        let name = client.map(|client| t.client_name(client.client.title()).into_owned());
         let frame = Frame::of_realm(&t, &self.req.realm.settings, &self.req.origin.root)
             .to(name.as_deref())
             .about(client.map(|view| &view.client));

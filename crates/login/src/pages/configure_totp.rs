@@ -10,6 +10,7 @@ use super::OtpCredential;
 /// Shows the secret for an authenticator app and prompts for its first OTP.
 #[derive(Template)]
 #[template(path = "login/configure_totp.html")]
+#[expect(clippy::struct_excessive_bools, reason = "independent parts of the page")]
 pub struct ConfigureTotpPage<'a> {
     /// The localized messages.
     pub t: &'a Messages,

@@ -105,6 +105,13 @@ impl RegistrationPage<'_> {
     fn has_sign_in_field(&self) -> bool {
         self.fields.iter().any(|field| self.is_before_password(field))
     }
+
+    /// Whether the username or the address was refused because an account has it.
+    fn has_taken_name(&self) -> bool {
+        let messages = ["usernameExistsMessage", "emailExistsMessage"].map(|key| self.t.get(key));
+        let mut errors = self.fields.iter().filter_map(|field| field.error.as_deref());
+        errors.any(|error| messages.iter().any(|message| message == error))
+    }
 }
 
 impl LoginPage for RegistrationPage<'_> {

@@ -272,6 +272,7 @@ impl<'a> Sampler<'a> {
         let t = self.t;
         let link = self.optional(URL);
         self.show(&ErrorPage {
+            true_cause: None,
             t,
             frame,
             sentence: "Sample error",

@@ -193,6 +193,7 @@ fn samples_in(frame: &Frame<'_>) -> Vec<(&'static str, String)> {
     let sentence = t.with("invalidParameterMessage", &["redirect_uri"]);
     let advice = t.get("redirectNotRegistered");
     let error = ErrorPage {
+        true_cause: None,
         t,
         frame: &frame,
         sentence: &sentence,

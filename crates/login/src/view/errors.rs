@@ -115,6 +115,7 @@ fn page(
     let browser = &cx.browser;
     let back = home(&browser.client, &browser.realm, &browser.origin);
     let page = ErrorPage {
+        true_cause: None,
         t,
         frame: &frame,
         sentence,
@@ -194,7 +195,18 @@ pub(crate) fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -
     let advice = advice(t, key, "");
     let advice = advice.as_deref();
     let cause = ErrorCause::new(key, "");
-    let page = ErrorPage { t, frame, sentence: &sentence, advice, cause, id, at, back: None, restart: None };
+    let page = ErrorPage {
+        true_cause: None,
+        t,
+        frame,
+        sentence: &sentence,
+        advice,
+        cause,
+        id,
+        at,
+        back: None,
+        restart: None,
+    };
     let mut response = page.respond(&HeaderMap::new(), status);
     if status == StatusCode::SERVICE_UNAVAILABLE {
         response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("2"));
@@ -249,6 +261,7 @@ pub(crate) fn link_error_at(
 
     let client_id = req.query.filled("client_id").map(str::to_owned);
     let page = ErrorPage {
+        true_cause: explanation.cause.as_deref(),
         t: &t,
         frame: &frame,
         sentence: &t.get(key),
@@ -266,8 +279,25 @@ pub(crate) fn link_error_at(
 pub(crate) fn link_error(cx: &AuthContext, mishap: Mishap, token: &ActionToken) -> Response {
     let key = mishap.error(Some(token)).as_str();
     let t = texts(cx);
-    let explanation = mishap.explain(&t, &cx.browser.realm, Some(token));
-    page(cx, &t, StatusCode::BAD_REQUEST, cause(cx, key, ""), &t.get(key), explanation.advice.as_deref())
+    let browser = &cx.browser;
+    let frame = Frame::of_realm(&t, &browser.realm.settings, &browser.origin.root)
+        .about(Some(&browser.client.client));
+    let back = home(&browser.client, &browser.realm, &browser.origin);
+    let explanation = mishap.explain(&t, &browser.realm, Some(token));
+
+    let page = ErrorPage {
+        t: &t,
+        frame: &frame,
+        sentence: &t.get(key),
+        true_cause: explanation.cause.as_deref(),
+        advice: explanation.advice.as_deref(),
+        cause: cause(cx, key, ""),
+        id: RequestId::current(),
+        at: cx.now,
+        back: back.as_deref(),
+        restart: explanation.restart.as_deref(),
+    };
+    page.respond(&HeaderMap::new(), StatusCode::BAD_REQUEST)
 }
 
 /// Returns the client's home URL, if it has one.
@@ -293,6 +323,7 @@ fn plain(
     let advice = advice(&t, key, "");
     let client_id = req.query.filled("client_id").map(str::to_owned);
     let page = ErrorPage {
+        true_cause: None,
         t: &t,
         frame: &frame,
         sentence: &sentence,

@@ -116,14 +116,32 @@ pub(crate) fn link_sent(cx: &AuthContext, detail_key: &str, address: &str, next:
     Page::new(&page, &t).into_response()
 }
 
+/// Renders the page of an invitation that only the signed-in holder of the account may accept.
+pub(crate) fn sign_in_first(cx: &AuthContext, organization: &str) -> Response {
+    let key = PageError::OrgInviteSignInFirst.as_str();
+    let t = texts(cx);
+    let client = client_name(&cx.browser, &t);
+    let frame = frame(cx, &t, &client);
+    let page = InfoPage {
+        t: &t,
+        frame: &frame,
+        heading: &t.with("joinOrganizationTitle", &[organization]),
+        detail: Some(&t.get(key)),
+        notice: None,
+        next: Some(Link { text: &t.get("doLogIn"), href: &account_url(cx) }),
+        other: None,
+    };
+    super::cause(cx, key, "").attach(Page::new(&page, &t).status(StatusCode::FORBIDDEN).into_response())
+}
+
 /// Renders the page of an invitation whose address an account has only typed. `href` leads to a new account.
 pub(crate) fn sign_in_or_register(cx: &AuthContext, organization: &str, href: &str) -> Response {
     let t = texts(cx);
     let client = client_name(&cx.browser, &t);
     let frame = frame(cx, &t, &client);
     let heading = t.with("joinOrganizationTitle", &[organization]);
-    let detail =
-        format!("{} {}", t.get(PageError::OrgInviteSignInFirst.as_str()), t.get("addressMovesWarning"));
+    let sentences = ["addressNotConfirmed", PageError::OrgInviteSignInFirst.as_str(), "addressMovesWarning"];
+    let detail = sentences.map(|key| t.get(key)).join(" ");
     let page = InfoPage {
         t: &t,
         frame: &frame,

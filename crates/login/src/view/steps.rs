@@ -118,7 +118,10 @@ fn to_page_notice<'a>(
         }
         Notice::MailSent => key(layout::Tone::Done, "emailSentMessage"),
         Notice::SignInToContinue => key(layout::Tone::Done, "signInToContinue"),
-        Notice::LinkExpired => key(Warning, "expiredActionTokenSessionExistsMessage"),
+        Notice::LinkExpired => {
+            let notice = layout::Notice::new(Warning, t.get("expiredActionTokenSessionExistsMessage"));
+            Some(notice.help(t.html("linkExpired", &[])))
+        }
         Notice::None
             if cx.identity.is_some() && cx.auth_session.passed.is_empty() && cx.needs_reauthentication() =>
         {
@@ -132,7 +135,12 @@ fn to_page_notice<'a>(
 pub(crate) fn app_name(t: &Messages, app: &CredentialSummary) -> String {
     match app.user_label.as_deref() {
         Some(label) if !label.is_empty() => label.to_owned(),
-        _ => t.with("accountAddedAt", &[&time::minute(UnixMs(app.created_date))]).into_owned(),
+        _ => {
+            let added = time::minute(UnixMs(app.created_date));
+            // Right-to-left text would reorder the parts of the time, unless it is isolated.
+            let added = if t.dir() == "rtl" { format!("\u{2066}{added}\u{2069}") } else { added };
+            t.with("accountAddedAt", &[&added]).into_owned()
+        }
     }
 }
 

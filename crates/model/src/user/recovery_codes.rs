@@ -9,12 +9,16 @@ use crate::User;
 const FIELD: &str = "_codesBackUpPasskey";
 
 impl User {
-    /// Records that the user's recovery codes were offered to them with a passkey.
-    pub fn mark_codes_as_backup(&mut self) {
-        self.extra.insert(FIELD.to_owned(), true.into());
+    /// Records whether the user's new recovery codes only back up a passkey.
+    pub fn set_codes_as_backup(&mut self, is_backup: bool) {
+        if is_backup {
+            self.extra.insert(FIELD.to_owned(), true.into());
+        } else {
+            self.extra.shift_remove(FIELD);
+        }
     }
 
-    /// Whether the user's recovery codes are no reason by themselves to ask for a second factor at sign-in.
+    /// Whether the user's recovery codes were saved as the backup of a passkey. They are that only while there is one.
     pub fn has_codes_as_backup(&self) -> bool {
         self.extra.contains_key(FIELD)
     }

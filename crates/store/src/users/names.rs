@@ -46,6 +46,8 @@ pub struct OtherFormHolders {
     pub of_username: Vec<UserId>,
     /// Those who have it as their email address.
     pub of_email: Vec<UserId>,
+    /// Whether so many users have look-alikes of the name that a holder may be missing.
+    pub is_incomplete: bool,
 }
 
 /// The users who have one of two lower-case names.
@@ -93,7 +95,10 @@ pub async fn other_form_holders(
 
     let [unicode, ascii] = keys_of_forms(name);
     let wanted = name_forms::comparable(name);
-    for row in on.rows(FIND_FORMS, args![realm.as_str(), unicode, ascii, name, MAX_CANDIDATES]).await? {
+    let rows = on.rows(FIND_FORMS, args![realm.as_str(), unicode, ascii, name, MAX_CANDIDATES]).await?;
+    holders.is_incomplete = i64::try_from(rows.len()).is_ok_and(|count| count >= MAX_CANDIDATES);
+
+    for row in rows {
         // A search key also folds look-alikes, which are other names.
         let stored = row.text(FIND_FORMS, 1)?;
         if stored == name || name_forms::comparable(&stored) != wanted {

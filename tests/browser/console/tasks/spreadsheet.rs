@@ -7,7 +7,7 @@ use serde_json::json;
 use super::Task;
 use crate::KEYRAFT;
 
-/// Chooses a password by a user's invitation, and signs in to the account pages with it.
+/// Chooses a password by a user's invitation, which signs them in to the account pages.
 async fn accept_invitation(
     browser: &Browser,
     realm: &Realm<'_>,
@@ -18,13 +18,10 @@ async fn accept_invitation(
     let password = "chosen by invitation";
     let mail = mailbox.all().into_iter().find(|mail| mail.to.contains(&address)).context("no invitation")?;
     browser.go(&mail.link()?).await?;
-    browser.press("#kc-proceed").await?;
     browser.fill("#password-new", password).await?;
     browser.press("#kc-submit").await?;
+    browser.find("body.account").await?;
     browser.go(&format!("{}/realms/{}/account/", realm.keyraft().url(), realm.name())).await?;
-    browser.fill("#username", name).await?;
-    browser.fill("#password", password).await?;
-    browser.press("#kc-login").await?;
     browser.find("body.account").await?;
     ensure!(browser.driver().source().await?.contains("Müller"), "{}", browser.words().await?);
     Ok(())

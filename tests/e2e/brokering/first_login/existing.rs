@@ -208,10 +208,10 @@ async fn refused_link_of_a_first_login_names_the_cause_and_the_way_on() -> Resul
 
     let moved = json!({ "email": "alice@elsewhere.example", "firstName": "A", "lastName": "B" });
     keyraft.admin(http::Method::PUT, &alice, Some(moved)).await?;
-    assert_page(&open().await?, 400, "no longer has. If you still need it, sign in to your application");
+    assert_page(&open().await?, 400, "an address that the account no longer has");
     keyraft.admin(http::Method::DELETE, &alice, None).await?;
     assert_page(&open().await?, 400, "no longer exists. Ask your administrator.");
     keyraft.advance(std::time::Duration::from_hours(1)).await?;
-    assert_page(&open().await?, 400, "has expired. If you still need it, sign in to your application");
+    assert_page(&open().await?, 400, "sign in to your application to get a new one");
     Ok(())
 }

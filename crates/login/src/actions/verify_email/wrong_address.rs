@@ -6,6 +6,7 @@ use axum::response::Response;
 use keyraft_core::{
     Error, UserRecord,
     account::own_email,
+    auth::action_tokens::awaits_first_sign_in,
     identity::actor::{Actor, RequestInfo},
 };
 use keyraft_model::EventType;
@@ -32,11 +33,10 @@ pub(super) fn correction(cx: &AuthContext, user: &UserRecord) -> Option<Correcti
     }
 
     let realm = &cx.browser.realm;
-    if cx.auth_session.binding == FlowBinding::Registration {
-        // Where a password works before the address is verified, the user may have signed in elsewhere since, and the
-        // account is more than a filled form.
-        let is_unused = cx.credentials.as_ref().is_some_and(Vec::is_empty) || realm.verify_email;
-        return (is_unused && realm.registration_allowed).then_some(Correction::RegisterAgain);
+    // With a credential, the user may have signed in elsewhere since, and the account is more than a filled form.
+    let is_unused = user.user.has_unfinished_registration() && awaits_first_sign_in(realm, user);
+    if cx.auth_session.binding == FlowBinding::Registration && is_unused {
+        return realm.registration_allowed.then_some(Correction::RegisterAgain);
     }
     if own_email::may_change(realm, &user.user) {
         return Some(Correction::Action(BuiltInAction::UpdateEmail));
