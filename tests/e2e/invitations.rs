@@ -343,6 +343,11 @@ async fn invitation_admits_its_reader_and_not_the_stranger_who_typed_the_address
     assert_page(&page, 403, "Sign in to the invited account");
     let form = kim.open(&page.link("registrations")?).await?;
     register(&mut kim, &form, "kim", &[]).await?;
+    assert_page(
+        &kim.open(&mailbox.get(0).await?.link()?).await?,
+        400,
+        "If you have already used it, sign in.",
+    );
 
     // The stranger came after it.
     club.invite(&[("email", "lee@example.com")]).await?;

@@ -35,6 +35,7 @@ use crate::{
     browser_request::BrowserRequest,
     flow::NextStep,
     invitation,
+    invited::Invited,
     login::{BROWSER, Login},
     mailing,
     protocol::BrowserContext,
@@ -76,7 +77,11 @@ async fn handle(login: &Login, req: &BrowserRequest, key: &str) -> Result<Respon
     // Prevents account takeover: the link was sent to an email address that the user no longer has.
     let purpose = token.purpose();
     if !has_address_of(&user.user, &token) {
-        return refuse(login, req, Some(&token), Mishap::OtherAddress).await;
+        // An invitee who has chosen a new account has taken the address from this one.
+        let is_accepted = purpose == ActionTokenPurpose::JoinOrganization
+            && Invited::of_link(core, realm, &token, now).await?.is_err();
+        let mishap = if is_accepted { Mishap::StaleInvitation } else { Mishap::OtherAddress };
+        return refuse(login, req, Some(&token), mishap).await;
     }
     let is_done = purpose == ActionTokenPurpose::VerifyEmail && user.user.email_verified;
     if !is_done && core.is_action_token_spent(realm, &token).await? {

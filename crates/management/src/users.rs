@@ -165,7 +165,8 @@ impl Administration<'_> {
         }
         let address = written?.unwrap_or_default();
 
-        let report = |change| self.events.report_admin_change(actor, realm, record, change);
+        let issuer = actor.request().issuer.as_deref();
+        let report = |change| self.events.report_admin_change(realm, record, change, issuer);
         report(AdminChange::Address(&address));
         for new in new {
             report(AdminChange::CredentialSet(&new.credential.kind));
@@ -219,7 +220,8 @@ impl Administration<'_> {
         self.ask_store_before_move(realm, record).await?;
         let audit = actor.audit_user(realm, OperationType::Action, &user.id, "/reset-password");
         self.set_password_audited(&audit, realm, &user.id, new, ip).await?;
-        self.events.report_admin_change(actor, realm, record, AdminChange::CredentialSet(PASSWORD));
+        let issuer = actor.request().issuer.as_deref();
+        self.events.report_admin_change(realm, record, AdminChange::CredentialSet(PASSWORD), issuer);
 
         // The wrong OTPs came from a holder of the earlier password.
         Box::pin(self.lift_otp_limit(realm, &user.id)).await

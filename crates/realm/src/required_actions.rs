@@ -6,6 +6,7 @@ use keyraft_model::{
 };
 
 use super::settings::required_actions::ACTIONS;
+use crate::RealmView;
 
 /// The provider ids of the enabled actions that Keycloak does not ship.
 ///
@@ -22,6 +23,13 @@ pub fn resend_cooldown(actions: &[RequiredAction], of: BuiltInAction) -> Duratio
     let action = actions.iter().find(|action| action.alias == of.alias());
     let cooldown = action_config::EMAIL_RESEND_COOLDOWN_SECONDS;
     DurationMs::from_secs(cooldown.parse(action.and_then(|action| action.config.stored(cooldown.key))))
+}
+
+/// Whether `UPDATE_EMAIL` is enabled and confirms addresses, by its own or the realm's `verifyEmail`.
+pub fn confirms_addresses(realm: &RealmView) -> bool {
+    BuiltInAction::UpdateEmail
+        .enabled_in(&realm.required_actions)
+        .is_some_and(|action| realm.verify_email || action.config.setting(action_config::VERIFY_EMAIL))
 }
 
 /// An action that is built.

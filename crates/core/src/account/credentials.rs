@@ -148,10 +148,10 @@ impl Core {
 
         if let (Some(before), Some(removed)) = (changed_by_admin, found) {
             self.events.report_admin_change(
-                actor,
                 realm,
                 &before,
                 AdminChange::CredentialRemoved(&removed.kind),
+                actor.request().issuer.as_deref(),
             );
         }
         Ok(())

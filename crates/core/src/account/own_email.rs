@@ -1,14 +1,12 @@
 //! Changes a user's email address through the required action `UPDATE_EMAIL`, or after a link has confirmed it.
 
 use keyraft_model::{
-    EntityKind, HasSettings as _, MultiAttributes, User, UserId, action_id,
-    setting::action_config,
-    text as fold,
+    EntityKind, MultiAttributes, User, UserId, action_id, text as fold,
     user_attribute::{EMAIL, PENDING_EMAIL},
 };
 use keyraft_realm::{
     federation,
-    required_actions::BuiltInAction,
+    required_actions::{BuiltInAction, confirms_addresses},
     user_profile::{self, ProfileChange, ProfileEditor},
 };
 use keyraft_store::users;
@@ -60,13 +58,6 @@ pub fn with_stored_address(stored: &MultiAttributes, mut submitted: MultiAttribu
 /// Returns the address that awaits its confirmation.
 pub fn pending(user: &User) -> Option<&str> {
     user.attribute(PENDING_EMAIL).filter(|address| !address.is_empty())
-}
-
-/// Whether `UPDATE_EMAIL` is enabled and confirms addresses, by its own or the realm's `verifyEmail`.
-pub fn confirms_addresses(realm: &RealmView) -> bool {
-    BuiltInAction::UpdateEmail
-        .enabled_in(&realm.required_actions)
-        .is_some_and(|action| realm.verify_email || action.config.setting(action_config::VERIFY_EMAIL))
 }
 
 /// Whether a link must confirm `new`, which is in lower case, before it becomes the user's address.

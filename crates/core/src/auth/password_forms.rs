@@ -67,6 +67,6 @@ mod tests {
 
     #[test]
     fn no_other_form_of_a_password_is_a_placeholder() {
-        assert_eq!(forms_of("${\u{212a}EY}"), ["${\u{212a}EY}"]);
+        assert_eq!(forms_of("<mas\u{212a}ed>"), ["<mas\u{212a}ed>"]);
     }
 }

@@ -26,7 +26,7 @@ pub use self::{
     account_changes::{AdminChange, UserRequest},
     storage::write_behind,
 };
-use crate::{RealmView, UserRecord, identity::actor::Actor, storage::cache::Caches};
+use crate::{RealmView, UserRecord, storage::cache::Caches};
 
 /// Returns a stored event as Keycloak's `EventRepresentation`.
 pub fn represent(stored: &StoredEvent) -> serde_json::Value {
@@ -142,21 +142,17 @@ impl Events {
         self.notices.offer_new_device(realm, user, ip, browser, issuer);
     }
 
-    /// Queues the email about a change that `actor` has made to the account `before`, if its realm sends one.
+    /// Queues the email about an administrator's change to the account `before`, if its realm sends one. With the realm's
+    /// issuer, it links to the user's devices.
     pub fn report_admin_change(
         &self,
-        actor: &Actor,
         realm: &RealmView,
         before: &UserRecord,
         change: AdminChange<'_>,
+        issuer: Option<&str>,
     ) {
         if change.is_reported(realm, before) {
-            self.notices.offer_admin_change(
-                &realm.id,
-                &before.user,
-                change,
-                actor.request().issuer.as_deref(),
-            );
+            self.notices.offer_admin_change(&realm.id, &before.user, change, issuer);
         }
     }
 

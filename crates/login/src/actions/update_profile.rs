@@ -9,6 +9,7 @@ use keyraft_core::{Error, UserRecord, account::own_email, auth::account_setup};
 use keyraft_model::{Conflict, EventType, MultiAttributes, PageError, User, action_id, user_attribute};
 use keyraft_realm::{
     flows::providers::EMAIL_FACTOR,
+    required_actions::confirms_addresses,
     user_profile::{self, ProfileChange, ProfileEditor, ProfileFault},
 };
 use keyraft_web::Fields;
@@ -196,7 +197,7 @@ async fn confirm_first_email(
     let realm = &cx.browser.realm;
     let is_first = before.user.email.as_deref().unwrap_or_default().is_empty()
         && saved.get(user_attribute::EMAIL).is_some_and(|values| !values.is_empty());
-    if !is_first || realm.verify_email || !own_email::confirms_addresses(realm) {
+    if !is_first || realm.verify_email || !confirms_addresses(realm) {
         return Ok(());
     }
     let require = |user: &mut User| {

@@ -81,7 +81,7 @@ pub(crate) fn already_member(cx: &AuthContext, username: &str, organization: &st
     let t = texts(cx);
     let key = PageError::OrgMemberAlready.as_str();
     let sentence = t.with(key, &[username, organization]).into_owned();
-    page(cx, &t, StatusCode::BAD_REQUEST, cause(cx, key, ""), &sentence, None)
+    page(cx, &t, StatusCode::BAD_REQUEST, cause(cx, key, ""), &sentence, Some(&t.get("signInToContinue")))
 }
 
 /// Renders the error for a browser in which another user is signed in.

@@ -136,7 +136,8 @@ pub(crate) fn app_name(t: &Messages, app: &CredentialSummary) -> String {
     match app.user_label.as_deref() {
         Some(label) if !label.is_empty() => label.to_owned(),
         _ => {
-            let added = time::minute(UnixMs(app.created_date));
+            let with_unbreakable_hyphens = time::minute(UnixMs(app.created_date)).replace('-', "\u{2011}");
+            let added = with_unbreakable_hyphens.replace(' ', "\u{a0}");
             // Right-to-left text would reorder the parts of the time, unless it is isolated.
             let added = if t.dir() == "rtl" { format!("\u{2066}{added}\u{2069}") } else { added };
             t.with("accountAddedAt", &[&added]).into_owned()

@@ -28,7 +28,7 @@ const KEYS: [&str; 15] = [
 ];
 
 /// Statements on large tables that have neither a key nor a limit, each with the reason why it may stay.
-const ALLOWED: [(&str, &str); 43] = [
+const ALLOWED: [(&str, &str); 44] = [
     (
         "agent_access::DELETE_OF_HOLDER",
         "the delegations to one person; it never runs for a client's service account",
@@ -58,6 +58,7 @@ const ALLOWED: [(&str, &str); 43] = [
     ("realm_journal::NUMBER", "updates the entries of 64 changes"),
     ("realm_journal::TRIM", "deletes the entries of 16 numbers, or the 144 at most of a deleted realm"),
     ("names::FIND_TAKEN", "reads 64 names"),
+    ("names::FIND_TAKEN_KEYS", "reads 64 search keys, and returns each once"),
     ("exact::EMAIL_COUNT", COUNT),
     ("exact::USERNAME_COUNT", COUNT),
     ("realm_parts::FIND", "reads the last mark and the pending entries of the journal"),

@@ -159,6 +159,12 @@ impl RenderedEmail {
         if !event.ip.is_empty() {
             origin.push(format!("IP {}", event.ip));
         }
+        if t.dir() == "rtl" {
+            // Without isolation, the Latin parts would join in one run and change places.
+            for part in &mut origin {
+                *part = format!("\u{2068}{part}\u{2069}");
+            }
+        }
         let origin = origin.join(", ");
 
         let link_text = t.get("mailEventDevicesLink");

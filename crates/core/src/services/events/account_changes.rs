@@ -6,9 +6,9 @@
 use keyraft_model::{
     Event, EventType, HasSettings as _, User, credential_type, realm_attribute::ACCOUNT_CHANGES_EMAIL,
 };
-use keyraft_realm::federation;
+use keyraft_realm::{federation, required_actions::confirms_addresses};
 
-use crate::{RealmView, UserRecord, account::own_email};
+use crate::{RealmView, UserRecord};
 
 /// The events of a changed credential.
 pub(super) const CREDENTIAL_EVENTS: [EventType; 5] = [
@@ -73,7 +73,7 @@ impl UserRequest<'_> {
 
         let realm = self.realm;
         if event.kind == EventType::UpdateEmail.as_str() {
-            let verifies_addresses = realm.verify_email || own_email::confirms_addresses(realm);
+            let verifies_addresses = realm.verify_email || confirms_addresses(realm);
             return is_on(realm) || verifies_addresses && has_mail_server(realm);
         }
         event.kind == EventType::UpdateProfile.as_str() && is_on(realm)

@@ -22,7 +22,9 @@ const WITHOUT_ACTOR: &[&str] = &[
     // Steps of a login, which the authentication flow authorizes.
     "accept_invitation",
     "add_credential",
+    "put_recovery_codes_last",
     "replace_credential",
+    "set_pending_email",
     // Steps of an emailed link, which its token authorizes.
     "hand_over",
     "handover_of",

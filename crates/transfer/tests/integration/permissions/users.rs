@@ -123,6 +123,7 @@ async fn user_operations_deny_unprivileged_actors() {
         write update_own_profile(realm, id, &[], Clone::clone);
         write update_own_email(realm, id, &[], keyraft_core::account::own_email::EmailChange::Direct(""));
         write delete_own_account(realm, id);
+        write withdraw_registration(realm, id);
         write remove_own_link(realm, id, "idp");
         write set_user_profile(realm, &UserProfileInput::default());
         read list_members(realm, &group.id, 0, None);
