@@ -63,7 +63,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         notice: None,
         fields: &fields,
         email: None,
-        pending_email: Some("new@example.com"),
+        pending_email: None,
         action: Some("/realms/example/account/profile".into()),
         token: "0123abcd".into(),
     };
