@@ -133,6 +133,10 @@ impl Visit<'_> {
             &[("password-new", PASSWORD), ("password-confirm", PASSWORD)],
         )
         .await?;
+
+        // The address was only typed, so the link hands the account over, which removes its consent.
+        self.expect_page("login-oauth-grant.ftl").await?;
+        self.browser.press("[name=accept]").await?;
         self.expect_signed_in().await
     }
 
