@@ -10,7 +10,7 @@
 # `--build-arg SOURCE_COMMIT=$(git rev-parse HEAD)` gives `keyraft --version` its commit.
 
 # A binary that is built on a later Debian does not start on glibc 2.34.
-FROM rust:1.95-slim-bookworm AS build
+FROM rust:1.100-slim-bookworm AS build
 WORKDIR /source
 COPY Cargo.toml Cargo.lock CHANGELOG.md LICENSE ./
 COPY .cargo .cargo

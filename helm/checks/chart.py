@@ -2,9 +2,9 @@
 
 import functools
 import pathlib
+import tomllib
 
 import helm_python
-import tomli
 import yaml
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -42,7 +42,7 @@ class Release:
     @functools.cached_property
     def settings(self) -> dict:
         """The server's settings."""
-        return tomli.loads(self.pod["metadata"]["annotations"]["keyraft.org/settings"])
+        return tomllib.loads(self.pod["metadata"]["annotations"]["keyraft.org/settings"])
 
 
 class Chart:

@@ -10,7 +10,6 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import TypeVar
 
 from keycloak_flows import generator, recording
 from keycloak_flows.client import Admin, Client
@@ -26,11 +25,8 @@ TREES_PER_REALM = 50
 TREES_PER_REBOUND_REALM = 25
 """Lower, because Keycloak reloads every flow of a realm when a binding changes."""
 
-Item = TypeVar("Item")
-Output = TypeVar("Output")
 
-
-def in_batches(
+def in_batches[Item, Output](
     items: Mapping[str, list[Item]], work: Callable[[str, list[Item]], Output]
 ) -> Iterator[tuple[str, Output]]:
     """Runs `work` on one realm's worth of items at a time, taking the bindings in turn."""

@@ -65,7 +65,7 @@ class Certificate:
     def __init__(
         self,
         subject: str = SUBJECT,
-        issuer: "Certificate | None" = None,
+        issuer: Certificate | None = None,
         *,
         is_ca: bool | None = False,
         last_year: int = 2050,

@@ -20,7 +20,7 @@ class Message:
     fields: dict[str, str]
 
     @classmethod
-    def redirect(cls, url: str) -> "Message":
+    def redirect(cls, url: str) -> Message:
         return cls("GET", url, dict(parse_qsl(urlsplit(url).query)))
 
     @property

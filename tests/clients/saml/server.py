@@ -91,7 +91,7 @@ class Server:
         return response
 
     @contextmanager
-    def imported(self, representation: Json) -> Iterator["Realm"]:
+    def imported(self, representation: Json) -> Iterator[Realm]:
         """Creates a realm, and deletes it afterwards."""
         self.admin("POST", "", representation)
         realm = Realm(self, representation["realm"])
@@ -101,7 +101,7 @@ class Server:
             realm.admin("DELETE", "")
 
     @contextmanager
-    def realm(self, **settings: object) -> Iterator["Realm"]:
+    def realm(self, **settings: object) -> Iterator[Realm]:
         """Creates a realm with the user alice, unless the settings name other users."""
         representation = {
             "realm": f"interop-{uuid.uuid4().hex[:8]}",

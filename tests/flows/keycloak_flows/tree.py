@@ -13,7 +13,7 @@ class Execution:
 
     requirement: str
     name: str = ""
-    children: list["Execution"] = field(default_factory=list)
+    children: list[Execution] = field(default_factory=list)
 
 
 Flow = list[Execution]

@@ -32,13 +32,13 @@ func expect(holds bool, what string) {
 func main() {
 	url, realm, secret, callback, password := os.Args[1], os.Args[2], os.Args[3], os.Args[4], os.Args[5]
 	ctx, api := context.Background(), gocloak.NewClient(url)
-	text, yes := gocloak.StringP, gocloak.BoolP(true)
+	text, yes := gocloak.StringP, new(true)
 	admin := must(api.LoginAdmin(ctx, "admin", "admin", "master")).AccessToken
 	expect(must(api.GetServerInfo(ctx, admin)).SystemInfo.Version != nil, "a server version")
 
 	must(api.CreateRealm(ctx, admin, gocloak.RealmRepresentation{Realm: &realm, Enabled: yes}))
 	settings := must(api.GetRealm(ctx, admin, realm))
-	settings.AccessTokenLifespan = gocloak.IntP(120)
+	settings.AccessTokenLifespan = new(120)
 	check(api.UpdateRealm(ctx, admin, *settings))
 
 	shop := must(api.CreateClient(ctx, admin, realm, gocloak.Client{
