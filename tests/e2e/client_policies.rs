@@ -116,7 +116,7 @@ async fn open(realm: &Realm<'_>, url: &str) -> Result<String> {
     let fields = answer.url.fragment().or(answer.url.query()).unwrap_or_default();
     let field = |name: &str| {
         let found = url::form_urlencoded::parse(fields.as_bytes()).find(|(key, _)| key == name);
-        found.map(|(_, value)| value.into_owned()).unwrap_or_default()
+        found.map_or_default(|(_, value)| value.into_owned())
     };
     Ok(format!("{}: {}", field("error"), field("error_description")))
 }

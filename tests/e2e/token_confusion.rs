@@ -256,7 +256,7 @@ fn fresh_id() -> String {
 
 fn now() -> u64 {
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
-    now.map(|since| since.as_secs()).unwrap_or_default()
+    now.map_or_default(|since| since.as_secs())
 }
 
 async fn two_realms<'a>(forge: &Forge, keyraft: &'a Keyraft) -> Result<(Realm<'a>, Realm<'a>)> {

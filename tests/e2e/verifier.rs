@@ -125,7 +125,7 @@ async fn refresh_tokens_are_signed_with_the_realms_secret() -> Result<()> {
     let realm = forge.realm(&keyraft, "secrets").await?;
     let shop = Shop::open(&realm, "shop").await?;
     let alice = realm.person("alice").await?;
-    let key = DecodingKey::from_secret(forge.secret());
+    let key = DecodingKey::from_secret(forge.secret())?;
     let issuer = realm.issuer();
 
     let tokens = shop.sign_in(&alice).await?;

@@ -210,7 +210,7 @@ impl Tokens {
             // OpenID Connect Core §12.2: the ID token of a refresh need not carry the nonce.
             None => id_token.claims(&verifier, |_: Option<&Nonce>| Ok(()))?,
         };
-        let name = claims.preferred_username().map(|name| name.as_str().to_owned()).unwrap_or_default();
+        let name = claims.preferred_username().map_or_default(|name| name.as_str().to_owned());
         let subject = claims.subject().as_str().to_owned();
         let id_token = id_token.to_string();
         Ok(Self { response, id_token, name, subject })

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::Result;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::crypto::aws_lc_rs::sign::any_supported_type;
+use tokio_rustls::rustls::crypto::aws_lc_rs::{default_provider, sign::any_supported_type};
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{ALL_VERSIONS, ServerConfig, SupportedProtocolVersion, version::TLS12};
@@ -92,7 +92,8 @@ impl Certificate {
         let key = PrivateKeyDer::try_from(self.key.clone()).map_err(anyhow::Error::msg)?;
         let certified =
             SingleCertAndKey::from(CertifiedKey::new(self.chain.clone(), any_supported_type(&key)?));
-        let config = ServerConfig::builder_with_protocol_versions(&self.versions)
+        let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+            .with_protocol_versions(&self.versions)?
             .with_no_client_auth()
             .with_cert_resolver(Arc::new(certified));
         Ok(TlsAcceptor::from(Arc::new(config)))

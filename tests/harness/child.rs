@@ -170,9 +170,9 @@ impl Child {
 
     /// Everything that the program has written.
     pub fn whole_log(&self) -> String {
-        std::fs::read(self.folder.join("log"))
-            .map(|log| String::from_utf8_lossy(log.get(self.log_start..).unwrap_or_default()).into_owned())
-            .unwrap_or_default()
+        std::fs::read(self.folder.join("log")).map_or_default(|log| {
+            String::from_utf8_lossy(log.get(self.log_start..).unwrap_or_default()).into_owned()
+        })
     }
 
     /// Hides what the program has written so far from [`Child::whole_log`] and [`Child::log`].

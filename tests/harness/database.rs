@@ -187,7 +187,7 @@ impl Database {
 
     fn url_at(&self, port: u16) -> String {
         let user = Some(self.server.username()).filter(|user| !user.is_empty()).unwrap_or("postgres");
-        let password = self.server.password().map(|password| format!(":{password}")).unwrap_or_default();
+        let password = self.server.password().map_or_default(|password| format!(":{password}"));
         let name = &self.name;
         format!("postgres://{user}{password}@127.0.0.1:{port}/{name}?sslmode=disable")
     }

@@ -357,7 +357,7 @@ impl Keyraft {
     pub fn whole_log(&self) -> String {
         match &self.in_process {
             Some(server) => server.log(),
-            None => self.process().map(|process| process.child.whole_log()).unwrap_or_default(),
+            None => self.process().map_or_default(|process| process.child.whole_log()),
         }
     }
 

@@ -439,7 +439,7 @@ impl Nodes {
     }
 
     fn end_of_log(&self, place: usize) -> String {
-        self.members[place].child.as_ref().map(Child::log).unwrap_or_default()
+        self.members[place].child.as_ref().map_or_default(Child::log)
     }
 
     /// Deletes the cluster data of a stopped node.
@@ -575,7 +575,7 @@ impl Nodes {
 
     /// Everything that a node has written.
     pub fn log(&self, place: usize) -> String {
-        self.members[place].child.as_ref().map(Child::whole_log).unwrap_or_default()
+        self.members[place].child.as_ref().map_or_default(Child::whole_log)
     }
 }
 

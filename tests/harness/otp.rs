@@ -53,7 +53,7 @@ fn from_base32(text: &str) -> Vec<u8> {
             (0..5).rev().map(move |i| u8::from(value >> i & 1 == 1))
         })
         .collect::<Vec<_>>();
-    bits.chunks_exact(8).map(|chunk| chunk.iter().fold(0, |value, bit| value << 1 | bit)).collect()
+    bits.as_chunks::<8>().0.iter().map(|chunk| chunk.iter().fold(0, |value, bit| value << 1 | bit)).collect()
 }
 
 #[cfg(test)]

@@ -28,7 +28,7 @@ impl PgBouncer {
     pub(crate) fn start(server: &Url, mode: &str) -> Result<Self> {
         let folder = Child::folder("pgbouncer")?;
         let port = free_port()?;
-        let password = server.password().map(|password| format!(" password={password}")).unwrap_or_default();
+        let password = server.password().map_or_default(|password| format!(" password={password}"));
         let settings = format!(
             "[databases]\n* = host={} port={} user={}{password}\n[pgbouncer]\nlisten_addr = 127.0.0.1\n\
              listen_port = {port}\nunix_socket_dir =\nauth_type = any\npool_mode = {mode}\n",

@@ -191,5 +191,5 @@ async fn remove(keyraft: &Keyraft, path: &str) -> Result<()> {
 
 fn capital(name: &str) -> String {
     let mut letters = name.chars();
-    letters.next().map(|first| first.to_uppercase().chain(letters).collect()).unwrap_or_default()
+    letters.next().map_or_default(|first| first.to_uppercase().chain(letters).collect())
 }

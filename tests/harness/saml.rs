@@ -267,5 +267,5 @@ impl IdentityProvider {
 }
 
 fn in_response_to(id: Option<&str>) -> String {
-    id.map(|id| format!(r#"InResponseTo="{id}""#)).unwrap_or_default()
+    id.map_or_default(|id| format!(r#"InResponseTo="{id}""#))
 }

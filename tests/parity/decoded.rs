@@ -16,7 +16,7 @@ pub(crate) fn decoded(token: &str) -> Option<Value> {
 }
 
 pub(crate) fn tokens(body: &Value) -> Value {
-    let keys: Vec<&String> = body.as_object().map(|o| o.keys().collect()).unwrap_or_default();
+    let keys: Vec<&String> = body.as_object().map_or_default(|o| o.keys().collect());
     let mut made = json!({"response_keys": keys, "response": body});
     for name in ["access_token", "refresh_token", "id_token"] {
         if let Some(token) = body[name].as_str().and_then(decoded) {

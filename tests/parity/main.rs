@@ -93,7 +93,7 @@ fn run() -> Result<bool> {
     let listener = Listener::start()?;
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let mailbox = runtime.block_on(Mailbox::start())?;
-    let ports = server.as_ref().map(Server::ports).unwrap_or_default();
+    let ports = server.as_ref().map_or_default(Server::ports);
     let mut replay = Replay::new(Origin::new(&base)?.of_nodes(&ports), management, listener.port)?;
     replay.vars.insert("smtp_port".into(), mailbox.port().to_string());
     let directory = if is_standalone() { None } else { runtime.block_on(directory::start())? };

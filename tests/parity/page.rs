@@ -16,7 +16,7 @@ pub(crate) fn facts(html: &str) -> Value {
     let document = Html::parse_document(&html);
     let root = document.root_element();
     let mut page = Map::new();
-    page.insert("title".into(), json!(first(root, "title").map(words).unwrap_or_default()));
+    page.insert("title".into(), json!(first(root, "title").map_or_default(words)));
     if let Some(lang) = first(root, "html").and_then(|e| e.attr("lang")).or(root.value().attr("lang")) {
         page.insert("lang".into(), json!(lang));
     }

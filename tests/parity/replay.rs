@@ -239,7 +239,7 @@ impl Replay {
         if json.is_some() {
             headers.push(("Content-Type".into(), "application/json".into()));
         }
-        let body = json.map(|j| j.to_string().into_bytes()).unwrap_or_default();
+        let body = json.map_or_default(|j| j.to_string().into_bytes());
         self.origin.send(&Request { method: method.into(), path: path.into(), headers, body }, None)
     }
 

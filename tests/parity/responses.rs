@@ -372,7 +372,7 @@ fn reduced(response: &Value, body: &Value, reduce: Option<&str>) -> (Value, Valu
 }
 
 fn keys(body: &Value) -> Value {
-    body.as_object().map(|o| o.keys().cloned().collect()).unwrap_or_default()
+    body.as_object().map_or_default(|o| o.keys().cloned().collect())
 }
 
 /// Selects a field, all field names, or a list element such as `clients[clientId=web]`.

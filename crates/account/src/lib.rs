@@ -115,7 +115,7 @@ async fn serve_below(
         };
         let realm = request.origin.realm_path(&realm.settings);
         let path = place.path();
-        let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+        let query = uri.query().map_or_default(|query| format!("?{query}"));
         let path = if path.is_empty() { "/" } else { path };
         return page::redirect(StatusCode::FOUND, &format!("{realm}/account{path}{query}"));
     }

@@ -31,7 +31,7 @@ impl Referrer {
     ) -> Result<Option<Self>, Error> {
         let Some(client_id) = request.query.filled("referrer") else { return Ok(None) };
         let uri = request.query.filled("referrer_uri");
-        let more = uri.map(|uri| format!("&referrer_uri={}", query_value(uri))).unwrap_or_default();
+        let more = uri.map_or_default(|uri| format!("&referrer_uri={}", query_value(uri)));
         let query = format!("?referrer={}{more}", query_value(client_id));
         if query.len() > MAX_QUERY {
             return Ok(None);

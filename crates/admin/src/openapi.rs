@@ -34,7 +34,7 @@ fn document() -> Value {
     let mut paths: Map<String, Value> = Map::new();
     for route in routes::all() {
         let described = known.iter().find(|described| described.is(route));
-        let query = described.map(|described| &described.query[..]).unwrap_or_default();
+        let query = described.map_or_default(|described| &described.query[..]);
         let updated =
             known.iter().find(|put| route.method == "PATCH" && put.method == "PUT" && put.path == route.path);
         let body = match described.or(updated) {

@@ -79,7 +79,7 @@ async fn caller_access(cx: &Context) -> Result<(bool, bool), Error> {
 }
 
 fn system(now_ms: i64) -> Value {
-    let at = jiff::Timestamp::from_millisecond(now_ms).map(|at| at.to_string()).unwrap_or_default();
+    let at = jiff::Timestamp::from_millisecond(now_ms).map_or_default(|at| at.to_string());
     json!({
         "version": KEYCLOAK_VERSION,
         "serverTime": at,

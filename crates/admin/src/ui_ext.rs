@@ -97,7 +97,7 @@ pub(crate) async fn used(cx: Context) -> Result<Reply, Error> {
         "idp" => identity_providers_of(&cx, flow),
         other => return Err(Error::unknown_word("type", other, &["clients", "idp"])),
     };
-    let search = cx.query.filled("search").map(str::to_lowercase).unwrap_or_default();
+    let search = cx.query.filled("search").map_or_default(str::to_lowercase);
     let fitting = names.into_iter().filter(|name| name.to_lowercase().contains(&search));
     Ok(Reply::Json(json!(page.of(fitting))))
 }

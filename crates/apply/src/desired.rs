@@ -18,12 +18,12 @@ use super::{
 
 /// Returns the elements of an array; none for any other value.
 pub(crate) fn list(value: &Value) -> &[Value] {
-    value.as_array().map(Vec::as_slice).unwrap_or_default()
+    value.as_array().map_or_default(Vec::as_slice)
 }
 
 /// Returns the elements of the array in a field, for editing.
 pub(crate) fn list_mut<'a>(object: &'a mut Value, name: &str) -> &'a mut [Value] {
-    object.get_mut(name).and_then(Value::as_array_mut).map(Vec::as_mut_slice).unwrap_or_default()
+    object.get_mut(name).and_then(Value::as_array_mut).map_or_default(Vec::as_mut_slice)
 }
 
 /// Returns the fields of an object; none for any other value.

@@ -126,7 +126,7 @@ pub(crate) fn details_row(scenario: &str, provider: &str, outcome: &Outcome) -> 
 /// Formats a provider's rate, and the ratio of the first provider's rate to it.
 fn comparison_cell(ours: Option<Outcome>, theirs: Option<Outcome>) -> String {
     let Some(Outcome { usage, is_capped, .. }) = theirs else { return " – |".to_owned() };
-    let ratio = ours.map(|ours| format!(" ({:.1}×)", ours.usage.rate() / usage.rate())).unwrap_or_default();
+    let ratio = ours.map_or_default(|ours| format!(" ({:.1}×)", ours.usage.rate() / usage.rate()));
     format!(" {}{}{ratio} |", count(usage.rate()), if is_capped { " †" } else { "" })
 }
 

@@ -4,7 +4,6 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 use keyraft_model::{DurationMs, ErasedArc};
-use postcard::ser_flavors::Size;
 use tokio::runtime::Handle;
 
 use crate::{
@@ -416,7 +415,7 @@ const COMMAND_BYTES_MAX: usize = 64 << 10;
 
 /// Rejects invalid commands before they reach the log.
 fn check(command: &Command) -> Result<(), Error> {
-    let size = postcard::serialize_with_flavor(command, Size::default());
+    let size = postcard::serialized_size(command);
     if size.map_or(true, |size| size > COMMAND_BYTES_MAX) {
         return Err(Error::Invalid("the command is too large"));
     }

@@ -235,8 +235,8 @@ mod tests {
             }
 
             prop_assert!(small.iter().eq(standard.iter()));
-            let bytes = postcard::to_stdvec(&small).unwrap();
-            prop_assert_eq!(&bytes, &postcard::to_stdvec(&standard).unwrap());
+            let bytes = postcard::to_vec(&small).unwrap();
+            prop_assert_eq!(&bytes, &postcard::to_vec(&standard).unwrap());
             prop_assert_eq!(postcard::from_bytes::<SmallMap<u8, u8>>(&bytes).unwrap(), small);
         }
     }

@@ -174,7 +174,7 @@ impl<C: Clocks> LeaderTime<C> {
     }
 
     fn peers(&self) -> Vec<UnixMs> {
-        self.peers.get().map(|peers| peers.at(self.clocks.boot_us())).unwrap_or_default()
+        self.peers.get().map_or_default(|peers| peers.at(self.clocks.boot_us()))
     }
 
     /// Starts a leadership, at a time that is never before the state's clock.

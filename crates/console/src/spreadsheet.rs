@@ -95,7 +95,7 @@ fn quoted(cell: &str) -> String {
 
 /// The name of a column in a spreadsheet: 0 is `A`, and 26 is `AA`.
 fn column_letters(index: usize) -> String {
-    let mut letters = (index / 26).checked_sub(1).map(column_letters).unwrap_or_default();
+    let mut letters = (index / 26).checked_sub(1).map_or_default(column_letters);
     letters.extend(('A'..='Z').nth(index % 26));
     letters
 }

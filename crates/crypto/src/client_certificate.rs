@@ -98,7 +98,7 @@ impl ClientCertificate {
         }
         let extension = leaf.extensions().iter().find(|it| it.oid == OID_X509_EXT_SUBJECT_ALT_NAME);
         let names = extension.and_then(|it| SubjectAlternativeName::from_der(it.value).ok());
-        let names = names.map(|(_, it)| it.general_names).unwrap_or_default();
+        let names = names.map_or_default(|(_, it)| it.general_names);
         let inner = Inner {
             chain: chain.into_iter().map(CertificateDer::from).collect(),
             thumbprint: digest::sha256_base64url(&first),

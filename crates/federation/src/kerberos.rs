@@ -70,7 +70,7 @@ impl KerberosService {
         let [realm, principal, keytab] = Self::settings(provider)?;
         let file = read_file(Path::new(keytab)).await;
         // One error for a missing file and any other content: a realm's administrator must not probe the server's files.
-        let service = Self::new(realm, principal, file.as_deref().map(Vec::as_slice).unwrap_or_default())?;
+        let service = Self::new(realm, principal, file.as_deref().map_or_default(Vec::as_slice))?;
         Ok(Self { trusts_transited: trusts_transited(provider), ..service })
     }
 

@@ -147,9 +147,8 @@ fn last_segment(url: &str) -> &str {
 
 /// Returns the usual spelling of a header's name, such as `Content-Type`.
 fn capitalized(name: &str) -> String {
-    let word = |word: &str| {
-        word.split_at_checked(1).map(|(first, rest)| first.to_uppercase() + rest).unwrap_or_default()
-    };
+    let word =
+        |word: &str| word.split_at_checked(1).map_or_default(|(first, rest)| first.to_uppercase() + rest);
     name.split('-').map(word).collect::<Vec<_>>().join("-")
 }
 

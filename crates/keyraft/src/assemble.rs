@@ -164,7 +164,7 @@ fn spawn_task<Running>(
 fn spawn_event_mail(loops: &SupervisedTasks, config: &Config, core: &Core) {
     core.events.set_mailed_types(config.events.mailed_types());
     let core = core.clone();
-    let url = config.names().frontend.map(String::from).unwrap_or_default();
+    let url = config.names().frontend.map_or_default(String::from);
     loops.start("event mail", move |pulse| {
         keyraft_core::auth::event_mail::run(
             core.clone(),
@@ -411,7 +411,7 @@ fn router(config: &Config, core: &Core, fence: Fence) -> Router {
         .merge(keyraft_console::admin::router(oidc.clone()))
         .merge(keyraft_account::router(oidc))
         .merge(keyraft_account::welcome::router(core.clone(), config.mode == Mode::Dev))
-        .merge(crate::MANUAL.get().copied().map(keyraft_console::manual::router).unwrap_or_default())
+        .merge(crate::MANUAL.get().copied().map_or_default(keyraft_console::manual::router))
         .merge(keyraft_login::branding_images::router(core.clone()))
         .merge(keyraft_web::theme::router())
         .merge(assets::router());
@@ -475,7 +475,7 @@ impl RealmSource for Realms {
     fn report_error_page(&self, realm: Option<&Realm>, id: RequestId, ip: Option<IpAddr>, cause: ErrorCause) {
         self.core.events.remember(&Event {
             kind: refusals::ERROR_PAGE.to_owned(),
-            realm_id: realm.map(|realm| realm.id.clone()).unwrap_or_default(),
+            realm_id: realm.map_or_default(|realm| realm.id.clone()),
             client_id: cause.client_id,
             user_id: cause.user_id,
             ip_address: ip.map(|ip| ip.to_string()),

@@ -83,7 +83,7 @@ pub(crate) fn subscribe(
 
 /// Writes a panic to the log.
 pub(crate) fn log_panic(panic: &PanicHookInfo<'_>) {
-    let place = panic.location().map(ToString::to_string).unwrap_or_default();
+    let place = panic.location().map_or_default(ToString::to_string);
     // The message may contain request data; the formatter escapes it.
     tracing::error!(place, "panic: {}", panic.payload_as_str().unwrap_or("without a message"));
 }

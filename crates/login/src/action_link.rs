@@ -377,7 +377,7 @@ async fn run_actions(
     cx.load_credentials().await?;
     cx.auth_session.user = Some(user.clone());
     cx.auth_session.started_at = started_at;
-    cx.auth_session.credentials = cx.credentials.as_deref().map(fingerprint).unwrap_or_default();
+    cx.auth_session.credentials = cx.credentials.as_deref().map_or_default(fingerprint);
     cx.auth_session.pending_actions = pending_actions;
     cx.auth_session.link = Some(link);
     Ok(cx.advance().await)

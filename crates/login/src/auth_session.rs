@@ -310,7 +310,7 @@ impl Sealing {
     }
 
     fn seal<T: Serialize>(&self, aad: &[u8], value: &T) -> Option<Vec<u8>> {
-        let plain = postcard::to_stdvec(&Sealed { version: VERSION, value }).ok()?;
+        let plain = postcard::to_vec(&Sealed { version: VERSION, value }).ok()?;
         Some(self.keys.seal_bytes(aad, &plain))
     }
 
@@ -345,7 +345,7 @@ fn extended(request: &LoginRequest) -> impl Serialize {
 
 /// Whether a request is small enough for [`Sealing::seal_request`].
 pub fn fits(request: &LoginRequest) -> bool {
-    let size = postcard::serialize_with_flavor(&extended(request), postcard::ser_flavors::Size::default());
+    let size = postcard::serialized_size(&extended(request));
     size.is_ok_and(|size| size + SEAL_OVERHEAD <= MAX_CLIENT_DATA / 4 * 3)
 }
 
@@ -369,7 +369,7 @@ fn request_aad(client_ref: ClientRef<'_>) -> Vec<u8> {
 }
 
 fn tab_aad(client_ref: ClientRef<'_>, tab_ref: TabRef<'_>) -> Vec<u8> {
-    let level = tab_ref.level.map(|level| level.to_string()).unwrap_or_default();
+    let level = tab_ref.level.map_or_default(|level| level.to_string());
     aad(&[
         "tab",
         client_ref.realm.as_str(),

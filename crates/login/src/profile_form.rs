@@ -134,7 +134,7 @@ pub(crate) fn plain(value: &Value) -> String {
 
 fn field(attribute: &Attribute, t: &Messages, form: &ProfileForm<'_>) -> ProfileField {
     let name = &attribute.name;
-    let values = form.values.get(name).map(Vec::as_slice).unwrap_or_default();
+    let values = form.values.get(name).map_or_default(Vec::as_slice);
     let label = t.resolve(attribute.display_name.as_deref().unwrap_or(name));
     let text = |key| annotation(attribute, key).map(|text| t.resolve(&text).into_owned());
     let mut field = ProfileField {

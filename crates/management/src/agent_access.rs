@@ -70,10 +70,7 @@ impl ListedAccess {
         let client_id = self.client.as_ref().map_or("", |view| &view.client.client_id);
         let (kind, mut details) = match self.access.key() {
             Some(_) => (EventType::RemoveCredential, api_keys::event_details(&self.access)),
-            None => (
-                EventType::RevokeGrant,
-                self.actor.as_ref().map(DelegationActor::details).unwrap_or_default(),
-            ),
+            None => (EventType::RevokeGrant, self.actor.as_ref().map_or_default(DelegationActor::details)),
         };
         details.insert("revoked_client".to_owned(), client_id.to_owned());
         (kind, details)

@@ -85,7 +85,7 @@ impl Input for ComponentInput {
 impl ComponentInput {
     /// The configuration entries that have at least one value.
     fn config(&self) -> MultiAttributes {
-        self.config.as_ref().map(MultiAttributesInput::to_attributes).unwrap_or_default()
+        self.config.as_ref().map_or_default(MultiAttributesInput::to_attributes)
     }
 }
 

@@ -35,7 +35,7 @@ pub(crate) fn recorded(input: &impl Input) -> Value {
     let mut fields = input.to_object();
     for name in ["url", "tokenUrl"] {
         if let Some(Value::String(text)) = fields.get_mut(name) {
-            *text = url::Url::parse(text).map(|url| url.origin().ascii_serialization()).unwrap_or_default();
+            *text = url::Url::parse(text).map_or_default(|url| url.origin().ascii_serialization());
         }
     }
     if let Some(Value::String(secret)) = fields.get_mut("secret") {

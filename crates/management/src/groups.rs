@@ -132,11 +132,7 @@ impl Administration<'_> {
             name: name.to_owned(),
             description: input.description.clone(),
             parent: parent.cloned(),
-            attributes: input
-                .attributes
-                .as_ref()
-                .map(MultiAttributesInput::to_attributes)
-                .unwrap_or_default(),
+            attributes: input.attributes.as_ref().map_or_default(MultiAttributesInput::to_attributes),
             ..Group::default()
         };
         self.check_roles_of_group(actor, realm, tree, &Group::default(), &group)?;

@@ -140,7 +140,7 @@ fn keystore(bytes: &[u8], entry: &KeystoreEntry) -> Result<KeyFile, KeyFileError
 
 fn jwks(text: &str) -> Result<KeyFile, KeyFileError> {
     let set: Value = serde_json::from_str(text).map_err(|_| KeyFileError::Malformed)?;
-    let keys = set["keys"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let keys = set["keys"].as_array().map_or_default(Vec::as_slice);
     if keys.is_empty() {
         return Err(KeyFileError::NoKey);
     }

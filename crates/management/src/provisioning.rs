@@ -65,7 +65,7 @@ impl ProvisioningInput {
         realm: &RealmView,
         stored: Option<&ProvisioningTarget>,
     ) -> Result<Settings, Error> {
-        let was = stored.map(|target| target.settings.clone()).unwrap_or_default();
+        let was = stored.map_or_default(|target| target.settings.clone());
         let input = self.clone();
         let kept = was.clone();
         let secret = input.secret.filter(|secret| !is_placeholder(secret));

@@ -74,11 +74,7 @@ impl Administration<'_> {
             name: name.to_owned(),
             description: input.description.clone(),
             client: client.cloned(),
-            attributes: input
-                .attributes
-                .as_ref()
-                .map(MultiAttributesInput::to_attributes)
-                .unwrap_or_default(),
+            attributes: input.attributes.as_ref().map_or_default(MultiAttributesInput::to_attributes),
             composites,
             ..Role::default()
         };

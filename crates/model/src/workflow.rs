@@ -245,7 +245,7 @@ pub struct WorkflowStep {
 impl WorkflowStep {
     /// The values of a configuration key.
     pub fn values(&self, key: &str) -> &[String] {
-        self.config.get(key).map(Vec::as_slice).unwrap_or_default()
+        self.config.get(key).map_or_default(Vec::as_slice)
     }
 
     /// The first value of a configuration key, unless it is blank.
@@ -255,7 +255,7 @@ impl WorkflowStep {
 
     /// The values of its [`StepKind::required_key`].
     pub fn objects(&self) -> &[String] {
-        self.kind.required_key().map(|key| self.values(key)).unwrap_or_default()
+        self.kind.required_key().map_or_default(|key| self.values(key))
     }
 
     /// The attributes that it writes. One without values is removed.

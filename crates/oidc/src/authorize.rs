@@ -209,7 +209,7 @@ async fn prepare(
     let validated = checks::validate(req, tested.as_deref().unwrap_or(&client), &request)?;
     let wanted = acr::requested_level(&req.realm.settings, &client.client, &request);
     if check.is_needed() {
-        let names = wanted.as_ref().map(|wanted| wanted.names.as_slice()).unwrap_or_default();
+        let names = wanted.as_ref().map_or_default(|wanted| wanted.names.as_slice());
         let object = unpacked.as_ref().map(|unpacked| &unpacked.object);
         let policy_input = policies::PolicyInput {
             params,

@@ -123,7 +123,7 @@ fn plain(value: &Value) -> String {
 }
 
 fn required(settings: &Map<String, Value>) -> String {
-    settings.get("ssl-required").map(plain).unwrap_or_default().to_uppercase()
+    settings.get("ssl-required").map_or_default(plain).to_uppercase()
 }
 
 /// Formats the settings as an application server's XML subsystem configuration.
@@ -160,7 +160,7 @@ fn subsystem(settings: &Map<String, Value>) -> String {
 /// Formats the settings as commands for that server's CLI.
 fn commands(settings: &Map<String, Value>) -> String {
     let deployment = format!("/subsystem=keycloak/secure-deployment=\"{MODULE}\"/");
-    let get = |name: &str| settings.get(name).map(plain).unwrap_or_default();
+    let get = |name: &str| settings.get(name).map_or_default(plain);
     let mut text = format!(
         "{deployment}:add( \\\n    realm=\"{}\", \\\n    resource=\"{}\", \\\n    auth-server-url={}, \\\n",
         get("realm").replace('"', "\\\""),

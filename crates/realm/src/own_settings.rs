@@ -212,7 +212,7 @@ pub fn check_config(stored: Option<&Attributes>, wanted: Option<&Attributes>) ->
 pub fn check_client(stored: Option<&Client>, wanted: &Client) -> Result<(), Error> {
     check_config(stored.map(|stored| &stored.attributes), Some(&wanted.attributes))?;
     check_mappers(
-        stored.map(|stored| stored.protocol_mappers.as_slice()).unwrap_or_default(),
+        stored.map_or_default(|stored| stored.protocol_mappers.as_slice()),
         &wanted.protocol_mappers,
     )
 }

@@ -39,7 +39,7 @@ pub trait HasPatterns {
     /// Refuses an unsupported pattern that `stored` does not have already.
     fn check_patterns(&self, stored: Option<&Self>) -> Result<(), Error> {
         let mut new = self.unsupported_patterns();
-        let kept = stored.filter(|_| !new.is_empty()).map(Self::unsupported_patterns).unwrap_or_default();
+        let kept = stored.filter(|_| !new.is_empty()).map_or_default(Self::unsupported_patterns);
         new.retain(|pattern| !kept.contains(pattern));
         new.first().map_or(Ok(()), |pattern| {
             Err(invalid("", format!("The regular expression {pattern:.QUOTED$} is invalid or not supported")))

@@ -355,7 +355,7 @@ impl Attribute {
 
     /// Whether the attribute is part of the profile for the requested client scopes. If not, it cannot be changed.
     pub fn is_selected(&self, editor: ProfileEditor, scopes: &[String]) -> bool {
-        let wanted = self.selector.as_ref().map(|selector| selector.scopes.as_slice()).unwrap_or_default();
+        let wanted = self.selector.as_ref().map_or_default(|selector| selector.scopes.as_slice());
         wanted.is_empty()
             || editor == ProfileEditor::Admin
             || matches!(self.name.as_str(), USERNAME | EMAIL)

@@ -55,7 +55,7 @@ impl Mailbox<'_> {
         let lifespan_secs = self.realm.access_code_lifespan.max(1);
         let deflated = deflate(&message.to_xml()).map_err(internal)?;
         let stored = Stored { deflated, sid: sid.map(str::to_owned), lifespan_secs };
-        let plain = postcard::to_extend(&stored, Vec::new()).map_err(internal)?;
+        let plain = postcard::to_vec(&stored).map_err(internal)?;
         let sealed = self.keys().seal_bytes(&artifact.handle, &plain);
         if sealed.len() > MAX_STORED {
             return Err(internal(format!(

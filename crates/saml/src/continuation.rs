@@ -56,7 +56,7 @@ impl Continuation {
             client_id: client.client_id.clone(),
             scopes: scopes.map(|scope| scope.id.clone()).collect(),
             // If serialization fails, the empty continuation is later rejected and the user starts again.
-            continuation: postcard::to_extend(self, MARK.to_vec()).unwrap_or_default(),
+            continuation: postcard::to_vec(&(MARK, self)).unwrap_or_default(),
             ..LoginRequest::default()
         }
     }

@@ -50,7 +50,7 @@ pub fn normalize(uri: &Uri) -> Option<Uri> {
         }
     }
     let end = if path.ends_with('/') && !segments.is_empty() { "/" } else { "" };
-    let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    let query = uri.query().map_or_default(|query| format!("?{query}"));
     let mut parts = uri.clone().into_parts();
     parts.path_and_query = Some(format!("/{}{end}{query}", segments.join("/")).parse().ok()?);
     Uri::from_parts(parts).ok()

@@ -272,7 +272,7 @@ fn is_named(directive: &str, name: &str) -> bool {
 fn frame_ancestors(policy: Option<&HeaderValue>) -> String {
     let text = String::from_utf8_lossy(policy.map_or(&[], HeaderValue::as_bytes));
     let is_it = |directive: &&str| is_named(directive, "frame-ancestors");
-    text.split([';', ',']).find(is_it).map(|directive| format!(" {};", directive.trim())).unwrap_or_default()
+    text.split([';', ',']).find(is_it).map_or_default(|directive| format!(" {};", directive.trim()))
 }
 
 #[cfg(test)]

@@ -210,7 +210,7 @@ fn prefix(text: &str) -> Option<String> {
 
 fn forwarded(headers: &HeaderMap, peer: IpAddr, trusted: impl Fn(IpAddr) -> bool) -> ProxyInfo {
     let elements = list(headers, "forwarded");
-    let nearest = elements.last().map(String::as_str).unwrap_or_default();
+    let nearest = elements.last().map_or_default(String::as_str);
     let chain: Vec<&str> = elements.iter().map(|element| parameter(element, "for").unwrap_or("")).collect();
     ProxyInfo {
         client: client(chain.into_iter(), peer, trusted),

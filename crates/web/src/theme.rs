@@ -110,7 +110,7 @@ fn catalog() -> Option<RwLockReadGuard<'static, Catalog>> {
 
 /// Returns the names of the installed themes of a kind, sorted.
 pub fn names(kind: ThemeKind) -> impl Iterator<Item = String> {
-    catalog().map(|catalog| catalog.names(kind)).unwrap_or_default().into_iter()
+    catalog().map_or_default(|catalog| catalog.names(kind)).into_iter()
 }
 
 /// Returns the theme that a setting chooses; `None` stands for the built-in one.

@@ -119,7 +119,7 @@ fn javascript(files: &[&str], sources: &[&str]) -> Result<()> {
     if !sources.is_empty() {
         let mut tsc = tool(modules.join(".bin/tsc"));
         tsc.args(["--allowJs", "--checkJs", "--noEmit", "--strict", "--skipLibCheck"]);
-        tsc.args(["--target", "es2022", "--module", "nodenext", "--types", "node", "--typeRoots"]);
+        tsc.args(["--target", "es2026", "--module", "nodenext", "--types", "node", "--typeRoots"]);
         command::run(tsc.arg(modules.join("@types")).args(sources))?;
     }
     Ok(())

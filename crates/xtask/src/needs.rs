@@ -143,9 +143,9 @@ pub(crate) static PROMTOOL: Prerequisite =
     Prerequisite { description: "promtool", packages: &["prometheus"], is_installed: || program("promtool") };
 pub(crate) static CURL: Prerequisite =
     Prerequisite { description: "curl", packages: &["curl"], is_installed: || program("curl") };
-/// Debian's own Go is too old before Debian 13.
+/// Debian's own Go is too old.
 pub(crate) static GO: Prerequisite = Prerequisite {
-    description: "Go 1.23 or newer (https://go.dev/dl)",
+    description: "Go 1.27 or newer (https://go.dev/dl)",
     packages: &[],
     is_installed: || program("go"),
 };
@@ -203,7 +203,7 @@ fn program(name: &str) -> bool {
 }
 
 fn path() -> Vec<PathBuf> {
-    std::env::var_os("PATH").map(|path| std::env::split_paths(&path).collect()).unwrap_or_default()
+    std::env::var_os("PATH").map_or_default(|path| std::env::split_paths(&path).collect())
 }
 
 /// Installs the prerequisites that are missing, where that is possible.

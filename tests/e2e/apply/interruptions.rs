@@ -41,7 +41,7 @@ fn file(realm: &str, is_new: bool) -> Value {
 }
 
 fn list(value: &Value) -> &[Value] {
-    value.as_array().map(Vec::as_slice).unwrap_or_default()
+    value.as_array().map_or_default(Vec::as_slice)
 }
 
 /// The authenticators that a login must pass in the flow with that alias or ID.

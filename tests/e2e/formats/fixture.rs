@@ -186,7 +186,7 @@ async fn reform(settings: &Strings) -> std::convert::Infallible {
     loop {
         tokio::time::sleep(REFORM_INTERVAL).await;
         if run(settings, &["cluster", "reform"]).is_ok() {
-            return std::future::pending().await;
+            std::future::pending::<()>().await;
         }
     }
 }

@@ -107,7 +107,7 @@ fn text(value: &Value) -> &str {
 }
 
 fn elements(value: &Value) -> &[Value] {
-    value.as_array().map(Vec::as_slice).unwrap_or_default()
+    value.as_array().map_or_default(Vec::as_slice)
 }
 
 fn require(is_met: bool, rule: &str) -> Result<(), String> {

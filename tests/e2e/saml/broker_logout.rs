@@ -43,9 +43,7 @@ impl<'a> Setup<'a> {
     }
 
     fn request(&self, attributes: &str, name: &str, index: Option<&str>) -> String {
-        let index = index
-            .map(|index| format!("<samlp:SessionIndex>{index}</samlp:SessionIndex>"))
-            .unwrap_or_default();
+        let index = index.map_or_default(|index| format!("<samlp:SessionIndex>{index}</samlp:SessionIndex>"));
         self.idp.message("LogoutRequest", attributes, &format!("<saml:NameID>{name}</saml:NameID>{index}"))
     }
 

@@ -68,7 +68,7 @@ impl LdapClient {
     pub fn values(&self, dn: &str, attribute: &str) -> Result<Vec<String>> {
         let entry = self.entry(dn)?.with_context(|| format!("{dn} does not exist"))?;
         let found = entry.into_iter().find(|(name, _)| name.eq_ignore_ascii_case(attribute));
-        Ok(found.map(|(_, values)| values).unwrap_or_default())
+        Ok(found.map_or_default(|(_, values)| values))
     }
 
     /// Returns the entries at and below `base` that match.

@@ -95,8 +95,7 @@ fn canonical<'a>(node: Node<'a, '_>, outer: &BTreeMap<&'a str, &'a str>) -> Stri
         return node
             .text()
             .filter(|_| node.is_text())
-            .map(|text| escape(text).replace('>', "&gt;"))
-            .unwrap_or_default();
+            .map_or_default(|text| escape(text).replace('>', "&gt;"));
     }
     let mut declared = outer.clone();
     let mut qualify = |namespace: Option<&'a str>, name: &str| {

@@ -58,7 +58,7 @@ pub(super) async fn holder<'a>(
     let base = format!("{pages}?org={}", query_value(alias));
     let mut response = match customer {
         Some(customer) if opened.is_none() => {
-            let person = customer.organization.set_up_link().map(|link| link.email).unwrap_or_default();
+            let person = customer.organization.set_up_link().map_or_default(|link| link.email);
             let bar = NavBar { person, sign_out: format!("{base}&leave"), back: None, tabs: Vec::new() };
             let t = with_frame(&realm, request, None, |frame| frame.t.clone());
             let outcome = Outcome::take(&mut cookies);

@@ -1,4 +1,3 @@
-use askama::Template as _;
 use keyraft_login::pages::ProfileField;
 use keyraft_model::UnixMs;
 use keyraft_web::Tone;

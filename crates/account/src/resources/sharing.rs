@@ -211,7 +211,7 @@ fn choices<'a>(
     is_checked: impl Fn(Option<&'a Scope>) -> bool,
 ) -> Vec<Choice> {
     let choice = |scope: Option<&'a Scope>| Choice {
-        value: scope.map(|scope| scope.name.clone()).unwrap_or_default(),
+        value: scope.map_or_default(|scope| scope.name.clone()),
         label: scope.map_or(title(owned), label).to_owned(),
         checked: is_checked(scope),
     };

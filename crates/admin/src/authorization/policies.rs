@@ -171,7 +171,8 @@ impl<'a> Request<'a> {
         let cx = self.cx;
         let id = self.id()?;
         let kind = self.set.policy(&id).ok_or_else(Error::no_path)?.rule.type_name();
-        let input = self.input(Some(kind).filter(|_| self.view().form == PolicyForm::Typed))?;
+        let is_typed = self.view().form == PolicyForm::Typed;
+        let input = self.input(is_typed.then_some(kind))?;
         cx.core
             .admin()
             .update_authz_policy(&cx.actor, &cx.realm, &self.client, &id, &input)

@@ -101,7 +101,7 @@ async fn rows(cx: &Context, holder: &Holder, mut roles: Vec<&Role>) -> Result<Ve
 pub(crate) async fn available(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(PAGE))?;
     let mapped = load_mappings(&cx).await?;
-    let search = cx.query.filled("search").map(str::to_lowercase).unwrap_or_default();
+    let search = cx.query.filled("search").map_or_default(str::to_lowercase);
     let is_free = |role: &&Role| {
         role.client.is_some()
             && !mapped.direct.contains(&role.id)

@@ -31,7 +31,7 @@ async fn represent(cx: &Context, client: Option<&ClientUuid>) -> Result<Reply, E
         Some("OFFLINE") => &[SessionKind::Offline],
         Some(_) => return Err(Error::no_path()),
     };
-    let search = cx.query.filled("search").map(str::to_lowercase).unwrap_or_default();
+    let search = cx.query.filled("search").map_or_default(str::to_lowercase);
     let max = page.max.unwrap_or(usize::MAX);
 
     // Without a search, the list's own offset applies, and the skipped sessions need no rows.

@@ -130,7 +130,7 @@ impl<'a> Evaluator<'a> {
     pub(super) fn decided_claims(&mut self, asked: &ResourceAccess<'a>) -> Result<MultiAttributes, Error> {
         let mut claims = self.budget.copy(&asked.claims)?;
         for (name, values) in self.scripts.used.iter().flat_map(|decision| &decision.claims) {
-            let before = asked.claims.get(name).map(Vec::as_slice).unwrap_or_default();
+            let before = asked.claims.get(name).map_or_default(Vec::as_slice);
             let kept = claims.entry(name.clone()).or_default();
             self.budget.spend((1 + kept.len() + values.len()) * (1 + before.len() + values.len()))?;
             kept.retain(|value| values.contains(value) || !before.contains(value));

@@ -65,7 +65,7 @@ impl<T: Row> Table<T> {
     }
 
     pub(super) fn remove(&mut self, id: &T::Id) {
-        for key in self.get(id).map(Row::keys).unwrap_or_default() {
+        for key in self.get(id).map_or_default(Row::keys) {
             self.index.remove_mut(&(key, id.clone()));
         }
         self.rows.remove_mut(id);

@@ -18,13 +18,13 @@ pub(crate) const HEAD: usize = 8;
 
 /// Encodes a value, prefixed with the format version.
 pub(crate) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
-    postcard::to_extend(value, vec![FORMAT]).map_err(io::Error::other)
+    postcard::to_vec(&(FORMAT, value)).map_err(io::Error::other)
 }
 
 /// Decodes the output of [`encode`].
 pub(crate) fn decode<T: DeserializeOwned>(payload: &[u8]) -> io::Result<T> {
     match payload.split_first() {
-        Some((&FORMAT, rest)) => postcard::from_bytes(rest).map_err(|error| damaged(error.to_string())),
+        Some((&FORMAT, rest)) => postcard::from_bytes(rest).map_err(|error| damaged(format!("{error:?}"))),
         Some((version, _)) => Err(damaged(format!("format {version} is not known to this version"))),
         None => Err(damaged("empty record")),
     }

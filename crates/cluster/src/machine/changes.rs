@@ -177,7 +177,7 @@ mod tests {
         }
         assert_eq!(changes.last_of_kind("client"), 2);
 
-        let snapshot = postcard::to_stdvec(&changes).expect("it serializes");
+        let snapshot = postcard::to_vec(&changes).expect("it serializes");
         let restored: Changes = postcard::from_bytes(&snapshot).expect("it deserializes");
         assert_eq!(restored.last_of_kind("client"), 3);
     }

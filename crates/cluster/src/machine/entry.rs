@@ -3,6 +3,8 @@
 //! The body is length-prefixed, so a node can store and replicate one that it cannot decode. Only applying it stops the
 //! node.
 
+use std::convert::Infallible;
+
 use keyraft_model::UnixMs;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Visitor, ser::Error as _};
 use sha2::{Digest, Sha256};
@@ -60,12 +62,12 @@ impl Body {
         }
     }
 
-    fn encode(&self) -> Result<Vec<u8>, postcard::Error> {
+    fn encode(&self) -> Result<Vec<u8>, postcard::SerializerError<Infallible, Infallible>> {
         match self {
-            Self::Command(command) => postcard::to_stdvec(&Encoded::Command(command)),
-            Self::Tick => postcard::to_stdvec(&Encoded::<()>::Tick),
-            Self::Bound(bound) => postcard::to_stdvec(&Encoded::<()>::Bound(*bound)),
-            Self::Version(version) => postcard::to_stdvec(&Encoded::<()>::Version(*version)),
+            Self::Command(command) => postcard::to_vec(&Encoded::Command(command)),
+            Self::Tick => postcard::to_vec(&Encoded::<()>::Tick),
+            Self::Bound(bound) => postcard::to_vec(&Encoded::<()>::Bound(*bound)),
+            Self::Version(version) => postcard::to_vec(&Encoded::<()>::Version(*version)),
             Self::Unknown(bytes) => Ok(bytes.to_vec()),
         }
     }

@@ -25,7 +25,7 @@ pub(crate) fn grant(session: &mut UserSession, new: &NewClientSession, now: Unix
     let before = session.clients.remove(&new.client);
     let living = before.as_ref().filter(|old| now < new.limits.end(old.started, old.last_use));
     let started = living.map_or(now, |old| old.started);
-    let chains = before.map(|old| old.chains).unwrap_or_default();
+    let chains = before.map_or_default(|old| old.chains);
     let held = ClientSession {
         started,
         last_use: now,

@@ -26,7 +26,7 @@ const LEAVE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Keeps this node's address in the database.
 pub(super) async fn publish_address(members: Arc<Members>) -> Infallible {
-    let Some(registry) = members.founding.automatic_registry() else { return std::future::pending().await };
+    let Some(registry) = members.founding.automatic_registry() else { std::future::pending().await };
     loop {
         let is_published = registry.publish_address(&members.me).await.is_ok();
         sleep(if is_published { PUBLISH_INTERVAL } else { CHECK_INTERVAL }).await;

@@ -111,7 +111,7 @@ pub(crate) struct Envelope {
 
 /// Encodes a message.
 pub(crate) fn encode<T: Serialize>(message: &T) -> Vec<u8> {
-    postcard::to_extend(message, vec![VERSION]).unwrap_or_default()
+    postcard::to_vec(&(VERSION, message)).unwrap_or_default()
 }
 
 /// Decodes a message; `None` if it is malformed or of a later version.

@@ -312,7 +312,7 @@ impl Members {
                 (true, false) => RaftRole::Voter,
                 (false, false) => RaftRole::Learner,
             };
-            let address = config.get_node(&seen.id).map(|member| member.addr.clone()).unwrap_or_default();
+            let address = config.get_node(&seen.id).map_or_default(|member| member.addr.clone());
             let heartbeat = received.map(|received| &received.heartbeat);
             Node {
                 id: seen.id,

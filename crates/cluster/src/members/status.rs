@@ -227,7 +227,7 @@ mod tests {
     fn zones_do_not_change_the_message_between_nodes() {
         let with_zones = Status { can_lose_zone: Some(true), ..in_zones("abc") };
 
-        let bytes = postcard::to_stdvec(&with_zones).unwrap();
+        let bytes = postcard::to_vec(&with_zones).unwrap();
 
         let node = [0, 1, b'k', 0, 1, 1, 0, 0, 0, 0, 0];
         assert_eq!(bytes, [&[0, 0, 0, 0, 0, 0, 0, 0, 3][..], &node, &node, &node].concat());

@@ -35,9 +35,7 @@ pub(crate) fn encode_greeting<T: Serialize>(message: &T) -> io::Result<Vec<u8>> 
 }
 
 fn encode_as<T: Serialize>(version: u16, message: &T) -> io::Result<Vec<u8>> {
-    postcard::to_extend(&version, Vec::new())
-        .and_then(|version| postcard::to_extend(message, version))
-        .map_err(io::Error::other)
+    postcard::to_vec(&(version, message)).map_err(io::Error::other)
 }
 
 /// Decodes the output of [`encode`].
@@ -52,11 +50,11 @@ pub(crate) fn decode_greeting<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T
 
 fn decode_as<T: DeserializeOwned>((oldest, newest): (u16, u16), bytes: &[u8]) -> io::Result<T> {
     let (version, rest) =
-        postcard::take_from_bytes::<u16>(bytes).map_err(|error| damaged(error.to_string()))?;
+        postcard::take_from_bytes::<u16>(bytes).map_err(|error| damaged(format!("{error:?}")))?;
     if !(oldest..=newest).contains(&version) {
         return Err(damaged(format!("protocol {version} is not known to this version")));
     }
-    postcard::from_bytes(rest).map_err(|error| damaged(error.to_string()))
+    postcard::from_bytes(rest).map_err(|error| damaged(format!("{error:?}")))
 }
 
 /// The handshake message with which a node identifies itself.

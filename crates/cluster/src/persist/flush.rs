@@ -156,7 +156,7 @@ impl Writer {
     fn publish_metrics(&self) {
         let waiting = self.view().dirty_count();
         let oldest = self.shared.read().dirty.oldest();
-        let lag = oldest.map(|version| self.timeline.age_of(version, Instant::now())).unwrap_or_default();
+        let lag = oldest.map_or_default(|version| self.timeline.age_of(version, Instant::now()));
         metrics::gauge!("keyraft_cluster_rows_set_aside").set(as_f64(self.bisector.quarantined()));
         metrics::gauge!("keyraft_cluster_dirty").set(as_f64(waiting));
         metrics::gauge!("keyraft_cluster_flush_lag_seconds").set(lag.as_secs_f64());

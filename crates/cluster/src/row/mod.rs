@@ -145,10 +145,10 @@ impl BackingRow {
         let notification = payload::notification(&payload).ok();
         Self {
             key: RowKey::Outbox { id },
-            realm: notification.as_ref().map(|notification| notification.realm.clone()).unwrap_or_default(),
+            realm: notification.as_ref().map_or_default(|notification| notification.realm.clone()),
             user: notification.as_ref().map(|notification| notification.user.clone()),
             created: notification.as_ref().map_or(expires, |notification| notification.ended),
-            clients: notification.map(|notification| notification.clients).unwrap_or_default(),
+            clients: notification.map_or_default(|notification| notification.clients),
             expires,
             version,
             ended: false,

@@ -161,7 +161,7 @@ fn pairs(notes: &SmallMap<String, String>) -> Vec<(String, String)> {
 }
 
 fn encode<T: Serialize>(value: &T) -> Vec<u8> {
-    postcard::to_extend(value, vec![VERSION]).expect("plain data is always encoded")
+    postcard::to_vec(&(VERSION, value)).expect("plain data is always encoded")
 }
 
 fn decode<T: DeserializeOwned>(payload: &[u8]) -> Result<T, RowError> {

@@ -141,7 +141,7 @@ fn unauthenticated(req: &RealmRequest, uri: &Uri, is_post: bool) -> Response {
             "Your session has ended. Nothing was changed.",
         );
     }
-    let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    let query = uri.query().map_or_default(|query| format!("?{query}"));
     page::redirect(StatusCode::FOUND, &sign_in::start_url(req, &format!("{}{query}", below_console(uri))))
 }
 

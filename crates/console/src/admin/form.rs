@@ -232,7 +232,7 @@ impl<'a> Form<'a> {
         self,
         calls: impl Fn(T) -> Vec<ApiCall> + Send + Sync + 'a,
     ) -> Self {
-        self.api_calls(move |body| parse_body(body).map(&calls).unwrap_or_default())
+        self.api_calls(move |body| parse_body(body).map_or_default(&calls))
     }
 
     /// Returns the body with what the user has typed so far, for a preview. It is not validated.

@@ -182,7 +182,7 @@ impl<'a> Entry<'a> {
 
     fn found(&self, query: &Query) -> Found<'a> {
         let heading = (!self.is_first).then_some(self.section.heading.as_str());
-        let anchor = heading.map(|_| format!("#{}", self.section.anchor)).unwrap_or_default();
+        let anchor = heading.map_or_default(|_| format!("#{}", self.section.anchor));
         Found {
             target: format!("{}{anchor}", self.path),
             page: self.page.title(),

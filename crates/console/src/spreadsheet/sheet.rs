@@ -92,8 +92,7 @@ impl Sheet {
             }
             Origin::Json => format!("Read as JSON in {encoding}. Each user counts as a row."),
         };
-        self.product().map(|product| format!("The layout is that of {product}. ")).unwrap_or_default()
-            + &format
+        self.product().map_or_default(|product| format!("The layout is that of {product}. ")) + &format
     }
 
     /// The name of the product whose export this is.

@@ -126,7 +126,7 @@ impl Core {
         self.write(async |tx| {
             let representation = consents::find(&tx, realm, user, client).await?;
             let created = representation.as_ref().map_or(now, |consent| consent.created);
-            let mut all = representation.map(|consent| consent.scopes).unwrap_or_default();
+            let mut all = representation.map_or_default(|consent| consent.scopes);
             all.extend(scopes.iter().filter(|scope| !all.contains(scope)).cloned().collect::<Vec<_>>());
             consent_screen::limit_values(&mut all, scopes);
             let consent = Consent { client: client.clone(), scopes: all, created, updated: now };

@@ -203,8 +203,7 @@ impl Sessions {
             client: client.map(|client| client.id.clone()),
             limits: limits::of_session(&realm.settings, session.kind, session.remember_me),
             client_limits: client
-                .map(|client| limits::of_client_session(&realm.settings, client, session.kind))
-                .unwrap_or_default(),
+                .map_or_default(|client| limits::of_client_session(&realm.settings, client, session.kind)),
         };
 
         let end = held.map_or(session.expires, |held| held.expires);

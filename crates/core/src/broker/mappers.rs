@@ -188,7 +188,7 @@ pub fn session_notes(
     identity: &BrokeredIdentity,
 ) -> Vec<(String, String)> {
     // A provider with a defective mapper has signed nobody in.
-    let all = Mappers::read(&realm.settings, provider).map(|mappers| mappers.all).unwrap_or_default();
+    let all = Mappers::read(&realm.settings, provider).map_or_default(|mappers| mappers.all);
     let mut notes: Vec<_> = all.iter().flat_map(|mapper| mapper.rule.notes(&identity.claims)).collect();
     notes.retain(|(name, value)| {
         name.len() + value.len() <= MAX_NOTE && !value.contains('\0') && !is_server_note(name)

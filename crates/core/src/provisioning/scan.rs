@@ -167,7 +167,7 @@ impl ProvisioningScope<'_> {
         member: Option<&UserRecord>,
         remote_ids: &mut HashMap<GroupId, Option<String>>,
     ) -> Result<bool, Error> {
-        for id in member.map(|record| record.groups.as_slice()).unwrap_or_default() {
+        for id in member.map_or_default(|record| record.groups.as_slice()) {
             if !remote_ids.contains_key(id) {
                 let remote_id = match self.wanted_group(id).await? {
                     Wanted::Present(_) => {

@@ -47,7 +47,7 @@ impl<'a> Due<'a> {
                 continue;
             }
             // A row's first version is its creation time in milliseconds, and each change adds one.
-            let active_since = Some(UnixMs(key.ver)).filter(|_| key.value.setting(key_config::ACTIVE));
+            let active_since = key.value.setting(key_config::ACTIVE).then_some(UnixMs(key.ver));
             let passive_since = || key.value.setting(key_config::PASSIVE_SINCE).map(UnixMs);
             let is_over = |since: UnixMs| now.since(since) >= period;
             if active_since.is_some_and(is_over) {

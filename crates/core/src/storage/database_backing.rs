@@ -119,7 +119,7 @@ impl Backing for DatabaseBacking {
         Box::pin(async move {
             let offline = is_offline(kind);
             let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-            let after = after.map(|(user, sid)| (user.to_string(), sid)).unwrap_or_default();
+            let after = after.map_or_default(|(user, sid)| (user.to_string(), sid));
             let page = LoadPage { after, limit };
 
             let keys = match &whose {
@@ -173,7 +173,7 @@ impl Backing for DatabaseBacking {
         limit: usize,
     ) -> BoxFuture<'_, Result<Vec<BackingRow>, BackingError>> {
         Box::pin(async move {
-            let after = after.map(notification_key).unwrap_or_default();
+            let after = after.map_or_default(notification_key);
             let limit = i64::try_from(limit).unwrap_or(i64::MAX);
             let rows = sessions::list_deliveries(&self.0, &after, limit).await.map_err(refused)?;
             Ok(rows.into_iter().map(waiting).collect())
@@ -243,7 +243,7 @@ async fn list(
     after: Option<(UserId, String)>,
     limit: i64,
 ) -> Result<Vec<SessionRow>, keyraft_store::Error> {
-    let (user, sid) = after.map(|(user, sid)| (user.to_string(), sid)).unwrap_or_default();
+    let (user, sid) = after.map_or_default(|(user, sid)| (user.to_string(), sid));
     match whose {
         SessionOwner::User(realm, user) => {
             sessions::list_of_user(store, realm, user, offline, now, &sid, limit).await
@@ -294,7 +294,7 @@ fn loaded(row: SessionRow) -> BackingRow {
     let kind = kind_of(offline);
     let ended = doc.is_none();
     // Invalid base64 becomes an empty payload, which is rejected as unreadable.
-    let payload = doc.map(|doc| STANDARD.decode(doc).unwrap_or_default()).unwrap_or_default();
+    let payload = doc.map_or_default(|doc| STANDARD.decode(doc).unwrap_or_default());
     BackingRow {
         key: RowKey::Session { sid, kind },
         realm,

@@ -226,7 +226,7 @@ impl DiskCache {
 
     /// The file name of a key.
     fn name(&self, key: &DiskCacheKey<'_>) -> String {
-        self.0.as_ref().map(|inner| inner.files.name(&key.bytes())).unwrap_or_default()
+        self.0.as_ref().map_or_default(|inner| inner.files.name(&key.bytes()))
     }
 
     /// Whether an area has a file for that key, current or not.

@@ -134,7 +134,7 @@ impl OwnerRow {
     /// [`Error::Unavailable`], also for an unreadable record.
     pub async fn read(db: &Db) -> Result<Self, Error> {
         // Read first, so that the record is at least as new.
-        let position = sessions::position(db).await?.map(version).unwrap_or_default();
+        let position = sessions::position(db).await?.map_or_default(version);
         if let Some(stored) = server_state::find(db, OWNER).await? {
             let record = serde_json::from_str(&stored.value).map_err(unusable)?;
             return Ok(Self { record, position, ver: Some(stored.ver) });

@@ -68,13 +68,8 @@ impl VerifyingKey {
     /// `KeyUnusable` for an empty secret and for asymmetric algorithms.
     pub fn hmac(secret: &[u8], kid: Option<String>, algorithm: Algorithm) -> Result<Self, Error> {
         let hmac = algorithm.hmac().ok_or(Error::KeyUnusable("not an HMAC algorithm"))?;
-        if secret.is_empty() {
-            return Err(Error::KeyUnusable("empty secret"));
-        }
-        let material = Material::Hmac {
-            key: Box::new(hmac::Key::new(hmac, secret)),
-            decoding: DecodingKey::from_secret(secret),
-        };
+        let decoding = DecodingKey::from_secret(secret).map_err(|_| Error::KeyUnusable("empty secret"))?;
+        let material = Material::Hmac { key: Box::new(hmac::Key::new(hmac, secret)), decoding };
         Ok(Self(Arc::new(Inner { kid, issuer: None, algorithm: Some(algorithm), material })))
     }
 

@@ -181,7 +181,7 @@ impl<'a> Certificate<'a> {
         select: impl Fn(&'s ParsedExtension<'a>) -> Option<&'s Vec<T>>,
     ) -> std::slice::Iter<'s, T> {
         let list = self.fields.extensions().iter().map(X509Extension::parsed_extension).find_map(select);
-        list.map(|list| list.iter()).unwrap_or_default()
+        list.map_or_default(|list| list.iter())
     }
 }
 

@@ -112,7 +112,7 @@ impl Dn {
 
     /// The first RDN as a string.
     pub(super) fn first_rdn(&self) -> String {
-        self.rdns.first().map(Rdn::to_string).unwrap_or_default()
+        self.rdns.first().map_or_default(Rdn::to_string)
     }
 }
 

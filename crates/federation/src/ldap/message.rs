@@ -95,7 +95,7 @@ impl Response {
         let (_, tag) = Parser::new(MAX_DEPTH).parse(bytes).map_err(|_| invalid("a response is not BER"))?;
         // The codec drops the value of this control.
         let must_change_password = children(&tag).get(2).map_or(&[][..], children).iter().any(demands_change);
-        let referral = children(&tag).get(1).map(referral).unwrap_or_default();
+        let referral = children(&tag).get(1).map_or_default(referral);
         let message =
             LdapMsg::try_from(tag).map_err(|error| invalid(&format!("a response is not LDAP: {error}")))?;
         Ok(Self {

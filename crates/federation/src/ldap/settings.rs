@@ -113,7 +113,7 @@ impl fmt::Display for Server {
 pub fn configured_dn(provider: &Component, name: &str) -> Result<Dn, LdapError> {
     let urls = setting(provider, directory_config::CONNECTION_URL.key).unwrap_or_default();
     let first = urls.split_whitespace().find_map(|url| Server::parse(url, false));
-    Ok(Dn::parse(name)?.below(&first.map(|server| server.base).unwrap_or_default()))
+    Ok(Dn::parse(name)?.below(&first.map_or_default(|server| server.base)))
 }
 
 /// Whether a provider counts the entries behind referrals as its own.

@@ -59,7 +59,7 @@ pub(super) fn is_issuer(accepted: &str, issuer: &str, tenant: Option<&str>) -> b
 ///
 /// It compares tenants and not whole issuers, because one key signs for the issuers of both token versions.
 pub(super) fn keys_of_tenant(keys: &[VerifyingKey], token: &str) -> Arc<[VerifyingKey]> {
-    let claims = jose::lenient::decode_unverified(token).map(|token| token.claims).unwrap_or_default();
+    let claims = jose::lenient::decode_unverified(token).map_or_default(|token| token.claims);
     let tenant = issuer(&claims).and_then(tenant_in).unwrap_or_default();
     let may_sign = |key: &&VerifyingKey| {
         key.issuer().and_then(tenant_in).is_none_or(|own| own.eq_ignore_ascii_case(tenant))

@@ -209,7 +209,7 @@ impl<T: Setting> Setting for Option<T> {
     }
 
     fn text(&self) -> String {
-        self.as_ref().map(T::text).unwrap_or_default()
+        self.as_ref().map_or_default(T::text)
     }
 }
 

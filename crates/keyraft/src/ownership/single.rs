@@ -51,7 +51,7 @@ impl SingleNode {
     ) -> anyhow::Result<(Self, Cluster)> {
         let (me, folder_lock) = start::identify(&config.general.data_dir, &config.cluster.node())?;
         let taken = if must_ask { Some(Candidate::new(store, &me, &fence).take().await) } else { None };
-        let position = taken.as_ref().map(|taken| taken.position).unwrap_or_default();
+        let position = taken.as_ref().map_or_default(|taken| taken.position);
         let cluster = start::open_current_log(log, position).await?;
         fence.lift().await;
         let node = Self {
@@ -162,5 +162,5 @@ impl SingleNode {
 }
 
 fn owner_of(row: &OwnerRow) -> String {
-    row.record.owner.as_ref().map(Server::to_string).unwrap_or_default()
+    row.record.owner.as_ref().map_or_default(Server::to_string)
 }

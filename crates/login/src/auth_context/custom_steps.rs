@@ -160,7 +160,7 @@ impl AuthContext {
         let note = self.auth_session.notes.get(SCRIPTS_NOTE);
         let noted = note.and_then(|note| serde_json::from_str::<(String, ScriptState)>(note).ok());
         let valid = noted.filter(|(basis, state)| *basis == self.basis_of(state));
-        self.custom_steps.scripts = valid.map(|(_, state)| state).unwrap_or_default();
+        self.custom_steps.scripts = valid.map_or_default(|(_, state)| state);
     }
 
     /// A digest of what scripts have judged. Without it, a cookie could carry their approval to another user's session or to

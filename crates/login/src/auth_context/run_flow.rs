@@ -189,8 +189,7 @@ impl AuthContext {
     /// The session's note of levels after this login; `None` if this login reached none.
     pub(crate) fn levels_to_note(&self) -> Option<String> {
         let new = &self.completion.new_levels;
-        let mut all =
-            self.continued().map(|identity| levels::reached_in(&identity.session)).unwrap_or_default();
+        let mut all = self.continued().map_or_default(|identity| levels::reached_in(&identity.session));
         all.extend(new.iter().map(|level| (*level, self.now.secs())));
         (!new.is_empty()).then(|| serde_json::to_string(&all).unwrap_or_default())
     }
@@ -238,7 +237,7 @@ impl AuthContext {
             self.auth_session.expires = self.now.plus(auth_session::tab_lifespan(secs));
         }
         self.load_credentials().await?;
-        self.auth_session.credentials = self.credentials.as_deref().map(fingerprint).unwrap_or_default();
+        self.auth_session.credentials = self.credentials.as_deref().map_or_default(fingerprint);
         self.auth_session.passed.insert(execution.clone(), kind.to_owned());
         Ok(())
     }

@@ -66,7 +66,7 @@ impl Form for IdpConfirmLink {
 }
 
 fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
-    let (field, value) = cx.candidates.existing.as_ref().map(ExistingAccount::shared).unwrap_or_default();
+    let (field, value) = cx.candidates.existing.as_ref().map_or_default(ExistingAccount::shared);
     let link = ("linkAccount", "confirmLinkIdpContinue");
     let review = ("updateProfile", "confirmLinkIdpReviewProfile");
     let page = IdpConfirmPage {

@@ -162,7 +162,7 @@ async fn pass(cx: &mut AuthContext, prompt: &Prompt, user: &Arc<UserRecord>) -> 
     if !is_identified(cx) {
         cx.auth_session.attempted.clear();
     }
-    let details = presented(cx).map(x509::event_details).unwrap_or_default();
+    let details = presented(cx).map_or_default(x509::event_details);
     cx.ceremony.login_details.extend(details);
     cx.record_success(&prompt.execution, Some(user), CERTIFICATE).await
 }

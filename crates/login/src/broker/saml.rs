@@ -140,7 +140,7 @@ async fn dispatch(
 
 /// Returns the URL at which a provider's messages arrive.
 pub(super) fn endpoint(req: &BrowserRequest, alias: &str, url_name: Option<&str>) -> String {
-    let client = url_name.map(|name| format!("/clients/{}", segment(name))).unwrap_or_default();
+    let client = url_name.map_or_default(|name| format!("/clients/{}", segment(name)));
     format!("{}/broker/{}/endpoint{client}", req.origin.issuer(&req.realm.settings), segment(alias))
 }
 

@@ -315,6 +315,6 @@ impl AuthContext {
     pub(crate) async fn signed_in_name(&self) -> Result<String, Error> {
         let Some(identity) = &self.identity else { return Ok(String::new()) };
         let user = self.core().user(&self.browser.realm, &identity.session.user).await?;
-        Ok(user.map(|user| user.user.username.clone()).unwrap_or_default())
+        Ok(user.map_or_default(|user| user.user.username.clone()))
     }
 }

@@ -14,7 +14,7 @@ use super::{
 /// Returns the names of the hooks in the enabled steps of a flow.
 pub fn hooks_in<'a>(realm: &'a RealmView, alias: &str) -> BTreeSet<&'a str> {
     let tree = Tree::build(Flows::of(realm), alias);
-    tree.map(|tree| tree.nodes.iter().filter_map(hook_of).collect()).unwrap_or_default()
+    tree.map_or_default(|tree| tree.nodes.iter().filter_map(hook_of).collect())
 }
 
 /// Whether every login that completes a flow passes this hook, single sign-on included.

@@ -27,7 +27,7 @@ pub(crate) fn reached_in(session: &UserSession) -> BTreeMap<i64, i64> {
 
 /// The levels that a session has reached, each with its age in seconds.
 pub fn ages(session: Option<&UserSession>, now: UnixMs) -> BTreeMap<i64, i64> {
-    let reached = session.map(reached_in).unwrap_or_default();
+    let reached = session.map_or_default(reached_in);
     reached.into_iter().map(|(level, at)| (level, now.secs().saturating_sub(at))).collect()
 }
 

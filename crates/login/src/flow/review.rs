@@ -101,7 +101,7 @@ pub enum PasswordOnly {
 /// Returns the ways in which the browser flow `alias` can end for a user who has only a password and no session.
 pub fn password_only(realm: &RealmView, alias: &str) -> BTreeSet<PasswordOnly> {
     let tree = Tree::build(Flows::of(realm), alias);
-    tree.map(|tree| Trial::run(realm, &tree, FlowPurpose::Browser).password_only).unwrap_or_default()
+    tree.map_or_default(|tree| Trial::run(realm, &tree, FlowPurpose::Browser).password_only)
 }
 
 /// Returns the warnings of the flow `alias` if it is used for `purpose`, the most severe first.
@@ -110,7 +110,7 @@ pub fn password_only(realm: &RealmView, alias: &str) -> BTreeSet<PasswordOnly> {
 pub fn review(realm: &RealmView, alias: &str, purpose: FlowPurpose) -> Vec<FlowWarning> {
     let flows = Flows::of(realm);
     if purpose == FlowPurpose::Clients {
-        return flows.find_by_alias(alias).map(review_clients).unwrap_or_default();
+        return flows.find_by_alias(alias).map_or_default(review_clients);
     }
     let tree = match Tree::build(flows, alias) {
         Ok(tree) => tree,

@@ -49,7 +49,7 @@ impl<'a> Flows<'a> {
     /// The configuration of the execution with this id.
     pub fn config_of(&self, execution: &FlowId) -> ExecutionConfig<'a> {
         let found = self.all.iter().flat_map(|flow| &flow.executions).find(|one| one.id == *execution);
-        found.map(|found| self.config(found)).unwrap_or_default()
+        found.map_or_default(|found| self.config(found))
     }
 
     /// The provider id of the execution with this id.
@@ -62,7 +62,7 @@ impl<'a> Flows<'a> {
     pub(crate) fn form_parts(&self, execution: &FlowId) -> Vec<&'a Execution> {
         let mut executions = self.all.iter().flat_map(|flow| &flow.executions);
         let form = executions.find(|one| one.id == *execution).and_then(|one| self.find(one.flow.as_ref()?));
-        let mut parts = form.map(sorted).unwrap_or_default();
+        let mut parts = form.map_or_default(sorted);
         parts.retain(|part| part.requirement != Requirement::Disabled);
         parts
     }

@@ -29,7 +29,7 @@ impl Remainder {
     }
 
     pub(super) fn seal(&self, logout: Logout<'_>) -> Result<String, Error> {
-        let plain = postcard::to_allocvec(self).map_err(|error| Error::Internal(error.to_string()))?;
+        let plain = postcard::to_vec(self).map_err(|error| Error::Internal(error.to_string()))?;
         Ok(logout.core().keys.derive(PURPOSE, "").seal(logout.req.realm.id.as_str().as_bytes(), &plain))
     }
 

@@ -44,7 +44,7 @@ pub(super) fn describe_providers(providers: &[ProviderButton], context: &mut Pag
             "providerId": provider.provider_id,
             "displayName": provider.name,
             "loginUrl": provider.href,
-            "iconClasses": icon(&provider.provider_id).map(|name| format!("fa fa-{name}")).unwrap_or_default(),
+            "iconClasses": icon(&provider.provider_id).map_or_default(|name| format!("fa fa-{name}")),
         })
     };
     let providers: Vec<_> = providers.iter().map(describe).collect();

@@ -480,7 +480,7 @@ fn login_forms_use_keycloaks_names_and_ids() {
     ] {
         assert!(html.contains(part), "{part}");
     }
-    assert!(html.find("<form").unwrap() == html.find("<form id=\"kc-form-login\"").unwrap());
+    assert_eq!(html.find("<form").unwrap(), html.find("<form id=\"kc-form-login\"").unwrap());
 }
 
 #[test]

@@ -30,12 +30,12 @@ pub struct VerifyEmailPage<'a> {
 impl VerifyEmailPage<'_> {
     /// Returns the time of sending in human-readable form.
     fn sent_readably(&self) -> String {
-        self.sent.map(time::readable).unwrap_or_default()
+        self.sent.map_or_default(time::readable)
     }
 
     /// Returns the time of sending in RFC 3339 format.
     fn sent_exactly(&self) -> String {
-        self.sent.map(time::rfc3339).unwrap_or_default()
+        self.sent.map_or_default(time::rfc3339)
     }
 }
 

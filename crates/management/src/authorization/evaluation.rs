@@ -67,7 +67,7 @@ impl EvaluationInput {
     /// Returns the attributes of the request's context.
     pub fn attributes(&self) -> MultiAttributes {
         let given = self.context.as_ref().and_then(|context| context.get("attributes")?.as_ref());
-        let given = given.map(AttributesInput::to_attributes).unwrap_or_default();
+        let given = given.map_or_default(AttributesInput::to_attributes);
         given.into_iter().map(|(key, values)| (key, values.split(',').map(str::to_owned).collect())).collect()
     }
 }

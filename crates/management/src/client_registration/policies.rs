@@ -122,7 +122,7 @@ fn check_mapper_types(
 ) -> Result<(), RegistrationError> {
     let inputs = client.protocol_mappers.as_deref().filter(|_| admin_protections::are_on(realm));
     let Some(inputs) = inputs else { return Ok(()) };
-    let mut before = current.map(|current| current.protocol_mappers.clone()).unwrap_or_default();
+    let mut before = current.map_or_default(|current| current.protocol_mappers.clone());
     let mut after = replaced_mappers(&before, inputs)?;
     // It stands for `subject_type`, and hides the user's id from the client.
     for mappers in [&mut before, &mut after] {

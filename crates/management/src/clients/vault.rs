@@ -11,7 +11,7 @@ fn secrets_of(client: &Client) -> [Option<&str>; 2] {
 /// Prevents guessing: a caller who names an entry can test guesses of it at the token endpoint. A registrant, or the
 /// administrator of single clients, can only keep the expressions that the client has.
 fn check(actor: &Actor, stored: Option<&Client>, wanted: [Option<&str>; 2]) -> Result<(), Error> {
-    let kept = stored.map(secrets_of).unwrap_or_default();
+    let kept = stored.map_or_default(secrets_of);
     let is_new = wanted.iter().any(|secret| secret.is_some_and(names_vault) && !kept.contains(secret));
     if is_new && !actor.has(Permission::ManageClients) {
         return Err(Error::Denied("only a caller with the role manage-clients can name a vault entry"));

@@ -210,7 +210,7 @@ fn validated(
     entries: Option<&AttributesInput>,
     keep: impl Fn(&str, &str) -> bool,
 ) -> Result<Attributes, Error> {
-    let mut config = entries.map(AttributesInput::to_attributes).unwrap_or_default();
+    let mut config = entries.map_or_default(AttributesInput::to_attributes);
     let stored = realm.required_actions.iter().find(|action| action.alias == alias);
     own_settings::check(stored.map(|action| &action.config), &config)?;
     config.retain(|name, value| keep(name, value));

@@ -112,7 +112,7 @@ pub fn masked_config(realm: &RealmView, id: &str) -> Option<AuthenticatorConfig>
 fn validated(id: FlowId, input: &ConfigInput) -> Result<AuthenticatorConfig, FlowError> {
     let alias = input.alias.clone().unwrap_or_default();
     validate_alias(&alias)?;
-    let mut config = input.config.as_ref().map(AttributesInput::to_attributes).unwrap_or_default();
+    let mut config = input.config.as_ref().map_or_default(AttributesInput::to_attributes);
     config.retain(|_, value| !value.is_empty());
     let config = AuthenticatorConfig { id, alias, config, ..AuthenticatorConfig::default() };
     CodeOptions::of_email(ExecutionConfig(Some(&config))).map_err(FlowError::Rejected)?;

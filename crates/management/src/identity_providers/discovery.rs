@@ -101,7 +101,7 @@ pub fn parse(provider_id: &str, document: &[u8], now: UnixMs) -> Result<JsonObje
     }
     let document: Value =
         serde_json::from_slice(document).map_err(|_| invalid(Field::Metadata, "Cannot parse the JSON"))?;
-    let mut config = document.as_object().map(config).unwrap_or_default();
+    let mut config = document.as_object().map_or_default(config);
     if provider_id == "oauth2" {
         config.retain(|key, _| !OPENID_KEYS.contains(&key.as_str()));
     }

@@ -58,7 +58,7 @@ impl Input for IdentityProviderMapperInput {
 
 /// The entries of a configuration that are neither `null` nor empty.
 pub(super) fn filled(config: Option<&AttributesInput>) -> Attributes {
-    let mut config = config.map(AttributesInput::to_attributes).unwrap_or_default();
+    let mut config = config.map_or_default(AttributesInput::to_attributes);
     config.retain(|_, value| !value.is_empty());
     config
 }

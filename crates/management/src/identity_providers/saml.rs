@@ -71,6 +71,7 @@ fn preferred(services: &[ServiceEndpoint]) -> Option<&ServiceEndpoint> {
 
 /// The certificates that name a `use`, or else those that name none.
 fn certificates<'a>(role: &'a SsoDescriptor, usage: &str) -> Vec<&'a str> {
-    let usage = Some(usage).filter(|_| role.keys.iter().any(|key| key.usage.as_deref() == Some(usage)));
+    let has_such_key = role.keys.iter().any(|key| key.usage.as_deref() == Some(usage));
+    let usage = has_such_key.then_some(usage);
     role.keys.iter().filter(|key| key.usage.as_deref() == usage).map(|key| key.certificate.as_str()).collect()
 }

@@ -57,11 +57,7 @@ pub(super) fn filled(
         enabled: representation.enabled.unwrap_or(true),
         description: representation.description.clone(),
         redirect_url: redirect_url(representation)?,
-        attributes: representation
-            .attributes
-            .as_ref()
-            .map(MultiAttributesInput::to_attributes)
-            .unwrap_or_default(),
+        attributes: representation.attributes.as_ref().map_or_default(MultiAttributesInput::to_attributes),
         domains: domains(view, representation, was)?,
         extra: JsonObject::new(),
     };

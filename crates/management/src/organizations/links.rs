@@ -94,7 +94,7 @@ impl Administration<'_> {
                     "Another organization already has MANAGED membership type for this identity provider";
                 return Err(invalid("membershipType", rule));
             }
-            let routes = stored.stated_link(id).map(|link| link.routes.clone()).unwrap_or_default();
+            let routes = stored.stated_link(id).map_or_default(|link| link.routes.clone());
             stored.put_link(OrganizationLink {
                 organization: id.clone(),
                 membership: settings.membership,

@@ -38,7 +38,7 @@ impl Attempt<'_> {
         let workflow = self.approved.resolved.workflow;
         let values = user_profile::values_of(user);
         let next = workflow.step_after(step);
-        let delay = next.map(|next| next.after).unwrap_or_default();
+        let delay = next.map_or_default(|next| next.after);
         let days = delay.secs() / 86_400;
         let value_of = |name: &str| match name {
             "realm.name" => Some(self.realm.name.clone()),

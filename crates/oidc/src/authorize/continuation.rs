@@ -216,7 +216,7 @@ impl Continuation {
     ///
     /// [`Error::Internal`], never in practice.
     pub fn to_bytes(&self) -> Result<Vec<u8>, Error> {
-        postcard::to_allocvec(self).map_err(|error| Error::Internal(error.to_string()))
+        postcard::to_vec(self).map_err(|error| Error::Internal(error.to_string()))
     }
 
     /// Reads what [`Self::to_bytes`] wrote.

@@ -123,16 +123,13 @@ impl LoginProtocol for OpenIdConnect {
     }
 
     fn scope(&self, request: &LoginRequest) -> String {
-        Continuation::from_bytes(&request.continuation)
-            .map(|continuation| continuation.scope)
-            .unwrap_or_default()
+        Continuation::from_bytes(&request.continuation).map_or_default(|continuation| continuation.scope)
     }
 
     fn organizations(&self, browser: &BrowserContext, request: &LoginRequest) -> Vec<String> {
         let realm = &browser.realm;
-        let scope = Continuation::from_bytes(&request.continuation)
-            .map(|continuation| continuation.scope)
-            .unwrap_or_default();
+        let scope =
+            Continuation::from_bytes(&request.continuation).map_or_default(|continuation| continuation.scope);
         let asks = |name: &str| realm.scopes_of(&realm.organization_scopes).any(|scope| scope.name == name);
         let words = scope.split(' ').filter_map(|word| word.split_once(':'));
         let named = words.filter(|(name, alias)| asks(name) && !matches!(*alias, "" | "*"));
@@ -176,8 +173,7 @@ impl LoginProtocol for OpenIdConnect {
 
     fn event_details(&self, request: &LoginRequest) -> EventDetails {
         Continuation::from_bytes(&request.continuation)
-            .map(|continuation| continuation.event_details())
-            .unwrap_or_default()
+            .map_or_default(|continuation| continuation.event_details())
     }
 
     fn default_request(&self, browser: &BrowserContext, page: Option<&str>) -> LoginRequest {

@@ -30,7 +30,7 @@ pub(super) fn verification_url(issuer: &str) -> String {
 
 /// Returns the URL of the status page.
 pub(super) fn status_url(issuer: &str, error: Option<&str>) -> String {
-    let error = error.map(|error| format!("?error={error}")).unwrap_or_default();
+    let error = error.map_or_default(|error| format!("?error={error}"));
     format!("{issuer}/device/status{error}")
 }
 

@@ -62,7 +62,7 @@ impl Visit<'_> {
         let requested = query.get("rd").and_then(|url| OriginalRequest::parse(url.as_bytes()));
         // Prevents an open redirect: any site can link here.
         let requested = requested.filter(|url| url.origin == self.original.origin);
-        let destination = requested.map(|url| self.destination(&url.target)).unwrap_or_default();
+        let destination = requested.map_or_default(|url| self.destination(&url.target));
         match self.session().await? {
             Ok(_) => Ok(page::redirect(StatusCode::FOUND, &self.url_of(&destination)?)),
             Err(_) if is_navigation(&self.req.headers) => self.start_sign_in(&destination),

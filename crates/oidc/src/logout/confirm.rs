@@ -53,7 +53,7 @@ impl LogoutContext<'_> {
         let path = self.req.origin.realm_path(&self.req.realm.settings);
         let tab_id = random::base64url(8);
         let initiating = request.initiating_idp.as_deref().map(keyraft_web::extract::query_value);
-        let initiating = initiating.map(|alias| format!("&initiating_idp={alias}")).unwrap_or_default();
+        let initiating = initiating.map_or_default(|alias| format!("&initiating_idp={alias}"));
         // Keycloak's templates link back to the client.
         let client = request.client.as_ref().filter(|_| t.appearance().is_freemarker());
         let home = client.and_then(|view| crate::authorize::home(&view.client, self.req));
@@ -123,7 +123,7 @@ fn aad(req: &RealmRequest) -> Vec<u8> {
 
 fn seal(oidc: &Oidc, req: &RealmRequest, pending: &PendingLogout) -> Result<String, keyraft_core::Error> {
     let plain =
-        postcard::to_allocvec(pending).map_err(|error| keyraft_core::Error::Internal(error.to_string()))?;
+        postcard::to_vec(pending).map_err(|error| keyraft_core::Error::Internal(error.to_string()))?;
     Ok(oidc.core.keys.derive("sign-out", "").seal(&aad(req), &plain))
 }
 

@@ -130,7 +130,7 @@ impl Targets {
     }
 
     fn read_with(stored: &ProtocolMapper, access_default: bool) -> Self {
-        let declared = MapperProtocol::of(stored).map(MapperProtocol::targets).unwrap_or_default();
+        let declared = MapperProtocol::of(stored).map_or_default(MapperProtocol::targets);
         let is = |target: Setting<bool>, default| {
             declared.iter().any(|known| known.key == target.key)
                 && stored.setting(target.optional()).unwrap_or(default)

@@ -217,9 +217,7 @@ impl TokenSet {
 
     /// The claims of the access token.
     pub(crate) fn access_claims(&self) -> JsonObject {
-        keyraft_crypto::jose::decode_unverified(&self.access_token)
-            .map(|token| token.claims)
-            .unwrap_or_default()
+        keyraft_crypto::jose::decode_unverified(&self.access_token).map_or_default(|token| token.claims)
     }
 
     /// Seconds that the access token lives.

@@ -61,7 +61,7 @@ impl Renewal {
             ..UmaRequest::default()
         };
         let first = evaluation::authorize(EvaluationContext { set, realm, requester: &requester }, &request);
-        let calls = first.map(|decision| decision.script_calls).unwrap_or_default();
+        let calls = first.map_or_default(|decision| decision.script_calls);
         if !calls.is_empty() {
             let http = ScriptHttpRequest {
                 ip_address: Some(req.ip()),

@@ -65,7 +65,7 @@ impl Proposal<'_> {
 
     /// The fields of the stored client, if any, with the proposed ones laid over them.
     pub(super) fn merged(&self) -> JsonObject {
-        let mut merged = self.stored.map(client_url::fields_of).unwrap_or_default();
+        let mut merged = self.stored.map_or_default(client_url::fields_of);
         for (name, value) in self.fields.iter() {
             match (merged.get_mut(name), value) {
                 (Some(Value::Object(stored)), Value::Object(proposed)) => stored.extend(proposed.clone()),

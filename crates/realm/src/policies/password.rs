@@ -268,7 +268,7 @@ impl PasswordViolation {
             BLACKLIST_UNAVAILABLE => "the password blacklist is unavailable. Contact your administrator.",
             _ => "new password does not match password policies.",
         };
-        let argument = self.argument.map(|number| number.to_string()).unwrap_or_default();
+        let argument = self.argument.map_or_default(|number| number.to_string());
         format!("Invalid password: {}", text.replace("{0}", &argument))
     }
 }

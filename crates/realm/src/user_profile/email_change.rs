@@ -13,7 +13,7 @@ impl UserProfile {
         if self.defect.is_some() {
             return vec![ProfileFault::new(EMAIL, "error-user-profile-unreadable", vec![])];
         }
-        let value = change.submitted.get(EMAIL).map(Vec::as_slice).unwrap_or_default();
+        let value = change.submitted.get(EMAIL).map_or_default(Vec::as_slice);
         if value.iter().any(|address| address.chars().count() > MAX_EMAIL) {
             return vec![ProfileFault::new(EMAIL, "error-invalid-length", vec![0.into(), MAX_EMAIL.into()])];
         }

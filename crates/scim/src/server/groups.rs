@@ -130,7 +130,7 @@ async fn apply(cx: &Context, group: &Group, changes: &Changes<'_>) -> Result<Gro
         return Ok(updated);
     }
     // An input without a name is refused.
-    let edit = |stored: &Group| edited(stored, changes).map(|new| input_of(&new)).unwrap_or_default();
+    let edit = |stored: &Group| edited(stored, changes).map_or_default(|new| input_of(&new));
     admin.edit_group(&cx.actor, &cx.realm, group, &edit, &memberships).await?;
     Ok(updated)
 }

@@ -39,7 +39,7 @@ impl Search {
 
     pub(super) fn of_body(body: &JsonObject) -> Result<Self, Error> {
         let text = |name: &str| {
-            let parts = json::field(body, name).map(json::elements).unwrap_or_default();
+            let parts = json::field(body, name).map_or_default(json::elements);
             let parts: Option<Vec<_>> = parts.iter().map(json::text).collect();
             parts.map(|parts| parts.join(",")).ok_or_else(|| Error::value(name, "a string"))
         };

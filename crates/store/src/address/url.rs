@@ -217,14 +217,14 @@ impl PostgresUrl {
 
     /// Returns the URL in libpq's syntax, **with its password**. It has `sslmode` if that is the same for all hosts.
     pub fn expose(&self) -> String {
-        let user = self.user.as_deref().map(encode).unwrap_or_default();
+        let user = self.user.as_deref().map_or_default(encode);
         let credentials = match &self.password {
             Some(password) => format!("{user}:{}@", encode(password)),
             None if user.is_empty() => user,
             None => format!("{user}@"),
         };
         let hosts = self.hosts.iter().map(|host| {
-            let port = host.port.map(|port| format!(":{port}")).unwrap_or_default();
+            let port = host.port.map_or_default(|port| format!(":{port}"));
             if host.name.parse::<Ipv6Addr>().is_ok() {
                 format!("[{}]{port}", host.name)
             } else {
@@ -233,13 +233,12 @@ impl PostgresUrl {
         });
         let hosts = hosts.collect::<Vec<_>>().join(",");
         let addresses = self.hosts.iter().any(|host| host.address.is_some()).then(|| {
-            let each =
-                self.hosts.iter().map(|host| host.address.map(|it| it.to_string()).unwrap_or_default());
+            let each = self.hosts.iter().map(|host| host.address.map_or_default(|it| it.to_string()));
             each.collect::<Vec<_>>().join(",")
         });
         let mut modes = self.hosts.iter().filter(|host| !host.is_socket()).map(|host| self.ssl_mode_of(host));
         let common_mode = modes.next().filter(|first| modes.all(|mode| mode == *first));
-        let database = self.database.as_deref().map(encode).unwrap_or_default();
+        let database = self.database.as_deref().map_or_default(encode);
         let query = self.parameters.query(common_mode, addresses.as_deref());
         format!("postgres://{credentials}{hosts}/{database}{query}")
     }

@@ -23,7 +23,7 @@ pub(super) async fn replace(
     user: &User,
 ) -> Result<(), Error> {
     let id = user.id.as_str();
-    let old = before.map(links).unwrap_or_default();
+    let old = before.map_or_default(links);
     let new = links(user);
     if old == new {
         return Ok(());

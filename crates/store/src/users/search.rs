@@ -342,9 +342,7 @@ fn conditions(realm: &RealmId, query: &UserQuery) -> Vec<Arg> {
         query.created_after.unwrap_or(i64::MIN),
         query.created_before.unwrap_or(i64::MAX),
     ];
-    args.extend(
-        (0..SLOTS).map(|slot| Arg::Text(words.get(slot).map(SearchTerm::pattern).unwrap_or_default())),
-    );
+    args.extend((0..SLOTS).map(|slot| Arg::Text(words.get(slot).map_or_default(SearchTerm::pattern))));
     args
 }
 

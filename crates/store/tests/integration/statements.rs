@@ -122,7 +122,7 @@ async fn every_statement_prepares_and_runs_on_a_server() {
                 continue;
             }
         };
-        let types = prepared.parameters().map(|types| types.left().map(<[_]>::to_vec).unwrap_or_default());
+        let types = prepared.parameters().map(|types| types.left().map_or_default(<[_]>::to_vec));
         let mut query = sqlx::query(sql.text);
         // A multi-row statement must not have the same key twice.
         let text =

@@ -287,7 +287,7 @@ fn results(plan: &Plan, built: &Built, client_id_of: &[(String, ClientUuid)]) ->
     let client = |name: &str| built.clients.iter().find(|entry| entry.client.client_id == name);
     for planned in &plan.clients {
         let name = field(&planned.input, "clientId");
-        let id = client(&name).map(|entry| entry.client.id.to_string()).unwrap_or_default();
+        let id = client(&name).map_or_default(|entry| entry.client.id.to_string());
         add_result(planned.replaces.is_some(), "CLIENT", &name, id, &planned.input);
     }
     let role = |owner: Option<&ClientUuid>, name: &str| {
@@ -295,7 +295,7 @@ fn results(plan: &Plan, built: &Built, client_id_of: &[(String, ClientUuid)]) ->
     };
     for planned in &plan.realm_roles {
         let name = field(&planned.input, "name");
-        let id = role(None, &name).map(|role| role.id.to_string()).unwrap_or_default();
+        let id = role(None, &name).map_or_default(|role| role.id.to_string());
         add_result(planned.replaces.is_some(), "REALM_ROLE", &name, id, &planned.input);
     }
     for (client, planned) in &plan.client_roles {
@@ -328,14 +328,14 @@ fn results(plan: &Plan, built: &Built, client_id_of: &[(String, ClientUuid)]) ->
     for planned in &plan.groups {
         let name = field(&planned.input, "name");
         let found = built.groups.iter().find(|group| group.name == name && group.parent.is_none());
-        let id = found.map(|group| group.id.to_string()).unwrap_or_default();
+        let id = found.map_or_default(|group| group.id.to_string());
         add_result(planned.replaces.is_some(), "GROUP", &name, id, &planned.input);
     }
     for planned in &plan.users {
         let name = field(&planned.input, "username");
         let lower = keyraft_model::text::lower(&name);
         let found = built.users.iter().find(|data| data.user.username == lower);
-        let id = found.map(|data| data.user.id.to_string()).unwrap_or_default();
+        let id = found.map_or_default(|data| data.user.id.to_string());
         add_result(planned.replaces.is_some(), "USER", &name, id, &planned.input);
     }
     all.extend(plan.skipped.iter().cloned());

@@ -38,9 +38,7 @@ pub(super) fn complete(representation: &mut Representation, realm: &str) {
 /// The built-in client with that id, for the realm of the representation.
 pub(crate) fn built_in(representation: &Representation, id: &str) -> Value {
     let realm = edit::text(representation, "realm").unwrap_or_default();
-    edit::find(&CLIENTS, "clientId", id)
-        .map(|client| with_realm(client, &name_in_url(realm)))
-        .unwrap_or_default()
+    edit::find(&CLIENTS, "clientId", id).map_or_default(|client| with_realm(client, &name_in_url(realm)))
 }
 
 /// Adds a built-in client. Returns whether it was missing.

@@ -146,7 +146,7 @@ impl Reservation {
         if total > FREE && held.exclusive.is_none() {
             let room = if held.is_large { budget.pool_size / 2 } else { budget.pool_size };
             let add = |used: usize| used.checked_add(total - held.of_pool).filter(|used| *used <= room);
-            if budget.pool_used.fetch_update(Relaxed, Relaxed, add).is_err() {
+            if budget.pool_used.try_update(Relaxed, Relaxed, add).is_err() {
                 return Ok(false);
             }
             held.of_pool = total;

@@ -28,8 +28,8 @@ impl RenderedEmail {
         let t = &head.t;
         let href = link.map_or("", |link| link.href);
         let realm = t.appearance().realm_title.as_str();
-        let minutes = link.map(|link| (link.lifespan.secs() / 60).to_string()).unwrap_or_default();
-        let lifespan = link.map(|link| span(t, link.lifespan)).unwrap_or_default();
+        let minutes = link.map_or_default(|link| (link.lifespan.secs() / 60).to_string());
+        let lifespan = link.map_or_default(|link| span(t, link.lifespan));
         let actions = actions.join(", ");
         // The positions are those of Keycloak's templates.
         let (key, arguments): (_, &[&str]) = match subject_key {

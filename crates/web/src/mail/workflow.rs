@@ -48,7 +48,7 @@ impl RenderedEmail {
             };
             Self { subject, text, html: String::new() }.with_html(head, body)
         } else {
-            let reason = reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
+            let reason = reason.map_or_default(|reason| format!(" ({reason})"));
             let lead =
                 custom("Body").unwrap_or_else(|| format!("{}{reason}", t.with(lead, &[&head.time(at)])));
             let advice =

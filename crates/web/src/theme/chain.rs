@@ -29,7 +29,7 @@ pub(super) struct Chain<'a> {
 
 /// Returns the `theme.properties` of one layer.
 pub(super) fn properties_of(layer: &Files) -> HashMap<String, String> {
-    layer.get("theme.properties").map(|bytes| properties::decode(bytes)).unwrap_or_default()
+    layer.get("theme.properties").map_or_default(|bytes| properties::decode(bytes))
 }
 
 impl<'a> Chain<'a> {

@@ -26,8 +26,7 @@ pub fn support(kind: ThemeKind, name: &str) -> ThemeSupport {
 /// Returns the findings about a theme; `None` if it lacks this kind.
 pub fn findings(kind: ThemeKind, name: &str) -> Option<Findings> {
     let theme = catalog()?.find(kind, name)?;
-    let mut findings =
-        theme.renderer.freemarker().map(super::freemarker::FreeMarker::review).unwrap_or_default();
+    let mut findings = theme.renderer.freemarker().map_or_default(super::freemarker::FreeMarker::review);
     let shortfall = theme.support.shortfall().map(|shortfall| format!("it {shortfall}"));
     if theme.support == ThemeSupport::NeedsParents { &mut findings.faults } else { &mut findings.notes }
         .extend(shortfall);

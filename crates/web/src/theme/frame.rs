@@ -42,7 +42,7 @@ impl Frame<'_> {
         let source = |url: String| {
             format!(r#"<source media="(prefers-color-scheme: dark)" srcset="{}">"#, Html::escaped(&url))
         };
-        let dark = dark.map(source).unwrap_or_default();
+        let dark = dark.map_or_default(source);
         let usual = Html::escaped(&usual);
         Html::trusted(format!(r#"<picture>{dark}<img class="{class}" src="{usual}" alt=""></picture>"#))
     }

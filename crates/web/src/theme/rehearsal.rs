@@ -28,5 +28,5 @@ pub(super) fn is_missing_template(place: &str, reason: &str) -> bool {
 /// Returns the faults of a theme since the last call. A server must not call it: each fault would be logged again.
 pub fn take_faults(kind: ThemeKind, name: &str) -> Vec<TemplateFault> {
     let theme = catalog().and_then(|catalog| catalog.find(kind, name));
-    theme.map(|theme| theme.faults.take()).unwrap_or_default()
+    theme.map_or_default(|theme| theme.faults.take())
 }

@@ -47,7 +47,7 @@ fn sheet(branding: &Branding) -> (Bytes, String) {
 
 fn name(branding: &Branding) -> String {
     fn part(value: Option<impl ToString>) -> String {
-        value.map(|value| value.to_string().replace('#', "")).unwrap_or_default()
+        value.map_or_default(|value| value.to_string().replace('#', ""))
     }
     let Branding { accent, paper, radius, background, .. } = *branding;
     let colors = [accent.light, accent.dark, paper.light, paper.dark].map(part).join("-");

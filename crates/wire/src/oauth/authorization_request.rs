@@ -75,7 +75,7 @@ impl AuthorizationRequest {
             scope: text("scope"),
             state: text("state"),
             nonce: text("nonce"),
-            prompt: params.standard("prompt").map(Prompt::parse).unwrap_or_default(),
+            prompt: params.standard("prompt").map_or_default(Prompt::parse),
             max_age: max_age.map(i64::from),
             login_hint: text("login_hint"),
             id_token_hint: text("id_token_hint"),

@@ -25,7 +25,7 @@ pub(super) fn compare(old: &Inventory, new: &Inventory) -> Vec<String> {
     let mut added = Vec::new();
     let mut changed = Vec::new();
     for (name, item) in new {
-        let remark = item.remark.map(|remark| format!("  [{remark}]")).unwrap_or_default();
+        let remark = item.remark.map_or_default(|remark| format!("  [{remark}]"));
         match old.get(name) {
             None => added.push(format!("+ {}{remark}", shown(name, item))),
             Some(before) if before.type_name != item.type_name => {

@@ -14,8 +14,7 @@ use crate::keyraft;
 const UNKNOWN: [&str; 2] = ["Requester", "UnknownPrincipal"];
 
 fn request(sp: &ServiceProvider, attributes: &str, name: &str, index: Option<&str>) -> String {
-    let index =
-        index.map(|index| format!("<samlp:SessionIndex>{index}</samlp:SessionIndex>")).unwrap_or_default();
+    let index = index.map_or_default(|index| format!("<samlp:SessionIndex>{index}</samlp:SessionIndex>"));
     sp.message("LogoutRequest", attributes, &format!("<saml:NameID>{name}</saml:NameID>{index}"))
 }
 

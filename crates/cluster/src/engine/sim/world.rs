@@ -422,8 +422,11 @@ impl World {
 /// Returns everything that a snapshot of the state would hold.
 fn bytes_of(state: &State) -> Vec<u8> {
     let image = state.image();
-    let globals = postcard::to_stdvec(&image.globals).unwrap();
-    image.into_slots().fold(globals, |bytes, slot| postcard::to_extend(&slot, bytes).unwrap())
+    let mut bytes = postcard::to_vec(&image.globals).unwrap();
+    for slot in image.into_slots() {
+        postcard::to_extend(&slot, &mut bytes).unwrap();
+    }
+    bytes
 }
 
 fn match_each_other(one: &[Entry], other: &[Entry]) -> bool {

@@ -48,9 +48,7 @@ fn fail(machine: &mut TestMachine, after: i64, policy: AttemptPolicy) -> Lockout
 
 fn failures(machine: &TestMachine, after: i64) -> LoginFailures {
     let now = UnixMs(NOON.0 + after);
-    login_failures::current(&machine.state, &lab(), &alice(), now)
-        .map(|failures| failures.value)
-        .unwrap_or_default()
+    login_failures::current(&machine.state, &lab(), &alice(), now).map_or_default(|failures| failures.value)
 }
 
 fn until(after: i64) -> UnixMs {

@@ -29,7 +29,7 @@ fn path(name: &str) -> PathBuf {
 
 /// Compares with the golden file, or writes it if `KEYRAFT_GOLDEN=write` is set.
 fn check<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(name: &str, value: &T) {
-    let bytes = postcard::to_stdvec(value).unwrap();
+    let bytes = postcard::to_vec(value).unwrap();
     if std::env::var("KEYRAFT_GOLDEN").is_ok_and(|what| what == "write") {
         std::fs::create_dir_all(path("")).unwrap();
         std::fs::write(path(name), &bytes).unwrap();

@@ -28,9 +28,9 @@ fn hash(state: &State) -> [u8; 32] {
 
 fn hash_of(image: Image) -> [u8; 32] {
     let mut hash = Sha256::new();
-    hash.update(postcard::to_stdvec(&image.globals).unwrap());
+    hash.update(postcard::to_vec(&image.globals).unwrap());
     for slot in image.into_slots() {
-        hash.update(postcard::to_stdvec(&slot).unwrap());
+        hash.update(postcard::to_vec(&slot).unwrap());
     }
     hash.finalize().into()
 }
@@ -38,10 +38,10 @@ fn hash_of(image: Image) -> [u8; 32] {
 /// Returns the state as another node would restore it from a snapshot.
 pub(super) fn through_snapshot(state: &State) -> State {
     let image = state.image();
-    let globals = postcard::from_bytes(&postcard::to_stdvec(&image.globals).unwrap()).unwrap();
+    let globals = postcard::from_bytes(&postcard::to_vec(&image.globals).unwrap()).unwrap();
     let mut copy = State::from_image(globals);
     for slot in image.into_slots() {
-        copy.put_slot(postcard::from_bytes(&postcard::to_stdvec(&slot).unwrap()).unwrap()).unwrap();
+        copy.put_slot(postcard::from_bytes(&postcard::to_vec(&slot).unwrap()).unwrap()).unwrap();
     }
     copy
 }

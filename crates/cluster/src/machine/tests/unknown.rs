@@ -10,7 +10,7 @@ use crate::{
 /// Builds an entry as a later version would write it, with a command that this build does not know.
 fn future_entry() -> (Entry, Vec<u8>) {
     let known = TestMachine::entry(0, 1, Body::Tick);
-    let mut bytes = postcard::to_stdvec(&known).unwrap();
+    let mut bytes = postcard::to_vec(&known).unwrap();
     // The body is the last field: its length, then the bytes.
     bytes.truncate(bytes.len() - 2);
     bytes.extend([3, 0, 120, 7]);
@@ -22,13 +22,13 @@ fn unknown_command_round_trips_unchanged() {
     let (entry, bytes) = future_entry();
 
     assert_eq!(entry.body, Body::Unknown([0, 120, 7].into()));
-    assert_eq!(postcard::to_stdvec(&entry).unwrap(), bytes);
+    assert_eq!(postcard::to_vec(&entry).unwrap(), bytes);
 }
 
 #[test]
 fn known_command_with_trailing_bytes_is_unknown() {
     let known = TestMachine::entry(0, 1, Body::Bound(5));
-    let mut bytes = postcard::to_stdvec(&known).unwrap();
+    let mut bytes = postcard::to_vec(&known).unwrap();
     let end = bytes.len();
     assert_eq!(bytes[end - 3..], [2, 2, 5]);
     bytes.truncate(end - 3);

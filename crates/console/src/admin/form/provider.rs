@@ -31,7 +31,7 @@ pub(in crate::admin) fn field<T: Copy>(map: &str, setting: Setting<T>) -> Field 
     let field = Field {
         is_required: setting.is_required && flag.is_none(),
         is_secret: is_text && (setting.is_secret || setting.kind == SettingKind::Password),
-        default: flag.map(|flag| flag.parse(None).to_string()).unwrap_or_default(),
+        default: flag.map_or_default(|flag| flag.parse(None).to_string()),
         flag,
         number: setting.untyped().as_number(),
         is_advanced: setting.is_advanced,

@@ -181,7 +181,7 @@ pub(super) async fn record(
             return record_elsewhere(cx, kind, revision, url).await;
         };
         message.clone_into(&mut revision.result);
-        let parameters = paths::resolve(target).map(|(_, parameters)| parameters).unwrap_or_default();
+        let parameters = paths::resolve(target).map_or_default(|(_, parameters)| parameters);
         if parameters.values().any(|value| cx.parameters.values().all(|own| own != value)) {
             revision.path = paths::canonical(target);
             revision.user = revision.user.or_else(|| user_of(&parameters));

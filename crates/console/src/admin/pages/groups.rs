@@ -197,7 +197,7 @@ impl<'a> Tree<'a> {
                 .crumb(cx.link(&organization.name, &self.base)),
             None => page.crumb(cx.link("Groups", "groups")),
         };
-        let line = last.map(|last| self.index.with_ancestors(&last.id)).unwrap_or_default();
+        let line = last.map_or_default(|last| self.index.with_ancestors(&last.id));
         line.into_iter()
             .rev()
             .fold(page, |page, group| page.crumb(cx.link(&group.name, &self.list_of(Some(group)))))

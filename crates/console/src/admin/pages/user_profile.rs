@@ -146,7 +146,7 @@ fn row(cx: &Context, attribute: &Attribute) -> Row {
         .map(|_| Text::from(" ") + Text::state(State::Failed, "Validator cannot run"));
     // A display name of this form is the key of a message.
     let display_name = attribute.display_name.as_ref().filter(|name| !name.starts_with("${"));
-    let scopes = attribute.required.as_ref().map(|required| required.scopes.as_slice()).unwrap_or_default();
+    let scopes = attribute.required.as_ref().map_or_default(|required| required.scopes.as_slice());
     let required = Text::from(editors(|editor| attribute.is_required(editor, scopes)))
         + (!scopes.is_empty()).then(|| Text::meta(format!("with the scope {}", scopes.join(" or "))));
     Row::new(

@@ -209,7 +209,7 @@ async fn send_test(cx: Context) -> Result<Reply, Error> {
         below(&cx, webhook, "Send test message", "Send a message to this endpoint?"),
         async |_| {
             let message = cx.core.admin().test_webhook(&cx.actor, &cx.realm, &webhook.id).await?;
-            let result = message.progress.attempts.last().map(result_of).unwrap_or_default();
+            let result = message.progress.attempts.last().map_or_default(result_of);
             Ok(cx
                 .done(&log(webhook).path_of(&message), format!("The test ended with this result: {result}.")))
         },

@@ -144,7 +144,7 @@ impl From<InlineEdit> for Text {
 
 impl<T: Into<Text>> From<Option<T>> for Text {
     fn from(text: Option<T>) -> Self {
-        text.map(Into::into).unwrap_or_default()
+        text.map_or_default(Into::into)
     }
 }
 

@@ -72,7 +72,7 @@ pub(super) fn blocked_until(cell: &str, row: &Row<'_>) -> Converted {
 /// Reads the end of an account in Active Directory. A date whose time a spreadsheet has dropped stands for midnight.
 pub(super) fn expiry(cell: &str, row: &Row<'_>) -> Converted {
     let end = end_date::read(cell, BareDay::Excluded, row.now)?;
-    Ok(end.map(|end| end.to_string()).unwrap_or_default())
+    Ok(end.map_or_default(|end| end.to_string()))
 }
 
 /// Keeps a display name only if it reads like a person's name. It is often a username or an address instead.

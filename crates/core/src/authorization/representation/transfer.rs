@@ -114,7 +114,7 @@ pub fn import(
 
 /// Returns a list of references, from the input's field or else from its `config`; `None` if that is unreadable.
 fn references(input: &PolicyInput, field: Option<&List<String>>, key: &str) -> Option<Vec<String>> {
-    let config = input.config.as_ref().map(AttributesInput::to_attributes).unwrap_or_default();
+    let config = input.config.as_ref().map_or_default(AttributesInput::to_attributes);
     let listed: Option<List<String>> = field.cloned().or(rule::json(&config, key).ok()?);
     Some(listed.unwrap_or_default().0)
 }
@@ -242,7 +242,7 @@ impl Import<'_> {
         };
         let Policy { id, name, description, logic, decision_strategy, .. } =
             policy::base(input, self.stored(input).as_ref())?;
-        let extra = input.config.as_ref().map(AttributesInput::to_attributes).unwrap_or_default();
+        let extra = input.config.as_ref().map_or_default(AttributesInput::to_attributes);
         let mut policy =
             Policy { id, name, description, logic, decision_strategy, extra, ..Policy::default() };
         let what = if let Some(rule) = permission_rule(input) {

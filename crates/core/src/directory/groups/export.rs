@@ -162,10 +162,8 @@ impl MembershipMapper {
             let known: HashSet<&Dn> = listed.iter().map(|group| &group.dn).collect();
             for (group, dn) in local.iter().zip(&dns) {
                 let wanted = subgroups.remove(&Some(&group.id)).unwrap_or_default();
-                let has = existing
-                    .get(group.name.as_str())
-                    .map(|entry| entry.subgroups.as_slice())
-                    .unwrap_or_default();
+                let has =
+                    existing.get(group.name.as_str()).map_or_default(|entry| entry.subgroups.as_slice());
                 for new in wanted.iter().filter(|new| !has.contains(new)) {
                     self.add_member(directory, dn, &new.to_string()).await?;
                 }

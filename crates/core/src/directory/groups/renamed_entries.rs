@@ -67,7 +67,7 @@ fn may_take_place(realm: &RealmView, group: &Group, changed: &Group) -> bool {
     }
 
     let old_path = groups.path(&group.id);
-    let parent_path = changed.parent.as_ref().map(|parent| groups.path(parent)).unwrap_or_default();
+    let parent_path = changed.parent.as_ref().map_or_default(|parent| groups.path(parent));
     let depth_of = |id: Option<&GroupId>| id.map_or(0, |id| groups.with_ancestors(id).len());
     subtree.iter().all(|id| {
         let path = groups.path(id);
@@ -150,7 +150,7 @@ impl Core {
 
         let realm = self.current_realm(realm).await?;
         let base = settings.base(&realm)?;
-        let base_path = base.map(|base| realm.groups.path(base)).unwrap_or_default();
+        let base_path = base.map_or_default(|base| realm.groups.path(base));
         let named = tree::by_name(&realm.groups, base, settings.is_tree);
         let mut moved = Vec::new();
         for &(entry, parent) in nodes {

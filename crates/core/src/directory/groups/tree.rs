@@ -157,7 +157,7 @@ pub(super) fn plan<'a>(
             id
         });
         let differs = |group: &Group| {
-            let stored = |name: &String| group.attributes.get(name).map(Vec::as_slice).unwrap_or_default();
+            let stored = |name: &String| group.attributes.get(name).map_or_default(Vec::as_slice);
             source.attributes.iter().any(|(name, values)| stored(name) != values.as_slice())
         };
         if local.find(id).is_some_and(differs) {
@@ -178,7 +178,7 @@ struct Place {
 
 fn places(local: &GroupIndex, base: Option<&GroupId>, nodes: &[Node<'_>]) -> Result<Vec<Place>, TreeError> {
     let top = Place {
-        path: base.map(|base| local.path(base)).unwrap_or_default(),
+        path: base.map_or_default(|base| local.path(base)),
         depth: base.map_or(0, |base| local.with_ancestors(base).len()),
         has_slash: false,
     };

@@ -57,8 +57,7 @@ async fn round(core: Core, permits: Arc<Semaphore>, feature: Arc<UnusedFeature>)
     let mut waiting = Vec::new();
     for (realm, id, ver) in providers {
         let Some(view) = core.realm_unless_closed(&realm).await? else { continue };
-        let periods =
-            view.components.iter().find(|provider| provider.id == id).map(periods).unwrap_or_default();
+        let periods = view.components.iter().find(|provider| provider.id == id).map_or_default(periods);
         if periods == [None, None] {
             continue;
         }

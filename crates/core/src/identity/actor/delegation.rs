@@ -111,7 +111,7 @@ impl Actor {
     /// The entities that grants make visible; none for an actor without grants.
     pub fn visible(&self, realm: &RealmView, listing: ListedKind) -> Visible {
         let delegation = self.delegation.as_ref().filter(|_| self.acts_in(realm));
-        delegation.map(|own| own.grants.visible(realm, self.roles, listing)).unwrap_or_default()
+        delegation.map_or_default(|own| own.grants.visible(realm, self.roles, listing))
     }
 
     /// Whether an actor with grants passes a check. One without passes none.

@@ -200,7 +200,7 @@ pub fn put_permission(
         let rule = format!("Scope {} was not found for resource type {}.", foreign.name, kind.name());
         return Err(invalid(Field::Scopes, rule));
     }
-    let previous = edit.policy(&permission.id).map(|stored| stored.resources.clone()).unwrap_or_default();
+    let previous = edit.policy(&permission.id).map_or_default(|stored| stored.resources.clone());
     let all = [kind.name().to_owned()];
     let names = if targets.names.is_empty() { &all[..] } else { &targets.names[..] };
     permission.resource_type = Some(kind.name().to_owned());

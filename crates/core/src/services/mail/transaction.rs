@@ -118,7 +118,7 @@ impl Refusal {
     pub(super) fn of(cause: &Cause) -> Option<Self> {
         let error = smtp_error(cause)?;
         let code = u16::from(error.status()?);
-        let text = error.source().map(ToString::to_string).unwrap_or_default();
+        let text = error.source().map_or_default(ToString::to_string);
         let phase = cause.downcast_ref::<RefusedMessage>().map_or(Phase::Opening, |refused| refused.phase);
         Some(Self::of_reply(phase, code, &text))
     }

@@ -21,7 +21,7 @@ pub(crate) fn registration(cx: &AuthContext, execution: &FlowId, notice: &ViewNo
     let frame = frame(cx, &t, &client);
     let realm = &cx.browser.realm.settings;
     let invited = cx.invited.as_ref();
-    let nothing = (invited.map(Invited::values).unwrap_or_default(), Vec::new());
+    let nothing = (invited.map_or_default(Invited::values), Vec::new());
     let (submitted, faults) = match notice {
         ViewNotice::Profile(submitted, faults) => (submitted, faults),
         _ => (&nothing.0, &nothing.1),

@@ -56,9 +56,7 @@ fn below<'a>(realm: &'a RealmView, flow: &'a Flow) -> Vec<&'a Execution> {
         flow.executions.iter().filter(|one| one.requirement != keyraft_model::Requirement::Disabled);
     let inner = |one: &'a Execution| one.flow.as_ref().and_then(|id| Flows::of(realm).find(id));
     enabled
-        .flat_map(|one| {
-            inner(one).map(|flow| below(realm, flow)).unwrap_or_default().into_iter().chain([one])
-        })
+        .flat_map(|one| inner(one).map_or_default(|flow| below(realm, flow)).into_iter().chain([one]))
         .collect()
 }
 

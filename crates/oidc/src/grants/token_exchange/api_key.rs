@@ -41,7 +41,7 @@ pub(super) async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantE
     }
     let grant = AgentGrant::of(&key).ok_or(ExchangeError::Subject)?;
     let stored = live.user.agent_access.iter().find(|held| held.id == grant.id);
-    let details = stored.map(event_details).unwrap_or_default();
+    let details = stored.map_or_default(event_details);
     let restrictions = Restrictions {
         audience: audience(&cx).await?,
         has_fixed_scope: true,

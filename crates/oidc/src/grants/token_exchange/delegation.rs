@@ -194,7 +194,7 @@ fn act_claim(subject: &Token, actor: &DelegationActor) -> Value {
 }
 
 fn details(actors: &[DelegationActor]) -> Attributes {
-    let mut details = actors.last().map(DelegationActor::details).unwrap_or_default();
+    let mut details = actors.last().map_or_default(DelegationActor::details);
     details.insert("delegation_chain_depth".to_owned(), actors.len().to_string());
     if actors.len() > 1 {
         let names: Vec<_> = actors.iter().map(DelegationActor::name).collect();

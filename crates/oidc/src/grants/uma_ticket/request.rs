@@ -87,7 +87,7 @@ pub(super) fn parse(params: &Params, set: &PolicySet, ticket: Option<Ticket>) ->
         Some(ticket) => ticket.permissions.into_iter().map(RequestedAccess::from).collect(),
         None => permissions(params, set)?,
     };
-    let scopes = params.get("scope").map(|scope| split(scope, ' ')).unwrap_or_default();
+    let scopes = params.get("scope").map_or_default(|scope| split(scope, ' '));
     let scopes = scopes.into_iter().map(str::to_owned).collect();
     Ok(UmaRequest { permissions, scopes, limit, ..UmaRequest::default() })
 }
@@ -98,7 +98,7 @@ fn permissions(params: &Params, set: &PolicySet) -> Result<Vec<RequestedAccess>,
     for text in all(params, "permission") {
         let parts = split(text, '#');
         let name = *parts.first().ok_or_else(|| Refusal::invalid_request("Invalid permission"))?;
-        let scopes = parts.get(1).map(|scopes| split(scopes, ',')).unwrap_or_default();
+        let scopes = parts.get(1).map_or_default(|scopes| split(scopes, ','));
         for resource in resources(params, set, name, parts.len() > 1)? {
             let known = requested.iter().position(|one| one.resource.is_some() && one.resource == resource);
             let at = known.unwrap_or(requested.len());

@@ -112,7 +112,7 @@ impl FlowReport<'_> {
         let deployed = self.data.scripts.find(script::ScriptKind::Authenticator, name);
         self.unbuilt.extend(scripts::defects(&subject, deployed));
         let advice = replacement::of_step(name, &flow.provider_id).filter(|_| provider.is_none());
-        let advice = advice.map(|advice| format!("; {advice}")).unwrap_or_default();
+        let advice = advice.map_or_default(|advice| format!("; {advice}"));
         match (provider.map_or(Support::Refuses, |provider| provider.support), execution.requirement) {
             (Support::Run, _) => {}
             (Support::Harmless(reason), Requirement::Alternative) => {

@@ -74,9 +74,8 @@ impl Upstream {
     /// Returns its row, and the time of that row's first check.
     pub(super) fn seal(self, keys: &DataKeys, now: UnixMs) -> (BrokeredSessionRow, UnixMs) {
         let Self { key, subject, sid, id_token, tokens, expires } = self;
-        let id_token = id_token.map(|token| seal_id_token(keys, &key, &token)).unwrap_or_default();
-        let tokens =
-            tokens.map(|tokens| StoredTokensKey::Session(key.clone()).seal(keys, tokens)).unwrap_or_default();
+        let id_token = id_token.map_or_default(|token| seal_id_token(keys, &key, &token));
+        let tokens = tokens.map_or_default(|tokens| StoredTokensKey::Session(key.clone()).seal(keys, tokens));
         (BrokeredSessionRow { key, subject, upstream_sid: sid, id_token, tokens }, next_check(now, expires))
     }
 }

@@ -75,9 +75,8 @@ impl Themed<'_> {
         let Self { theme, freemarker } = self;
         let appearance = t.appearance();
         let text = |text: &str| Value::from(Text::untrusted(text));
-        let root = url::Url::parse(base_url)
-            .map(|url| url.path().trim_end_matches('/').to_owned())
-            .unwrap_or_default();
+        let root =
+            url::Url::parse(base_url).map_or_default(|url| url.path().trim_end_matches('/').to_owned());
         let url = Bean::from_iter([
             ("loginUrl", text(&format!("{base_url}/realms/{}/account/", segment(&appearance.realm_name)))),
             ("resourcesUrl", text(&format!("{base_url}{}", theme.resources.url))),

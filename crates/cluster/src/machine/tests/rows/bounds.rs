@@ -212,7 +212,7 @@ fn evicted_fence_still_ends_stored_sessions_and_logins_in_progress() {
     let load = Load { rows, absent: Vec::new(), read_at: machine.state.applied, used: None };
     assert_eq!(load_with(&mut machine, 4 * MINUTE, load), Loading::Expired);
 
-    let globals = postcard::to_stdvec(&machine.state.image().globals).unwrap();
+    let globals = postcard::to_vec(&machine.state.image().globals).unwrap();
     let restored = crate::machine::State::from_image(postcard::from_bytes(&globals).unwrap());
     let is_void =
         |proven| crate::maps::user_sessions::is_authentication_void(&restored, &lab(), &alice(), proven);

@@ -46,7 +46,7 @@ pub(super) fn of_flow(realm: &RealmView, alias: &str, purpose: FlowPurpose) -> V
 }
 
 fn missing_hooks<'a>(realm: &'a RealmView, alias: &str) -> BTreeSet<&'a str> {
-    let steps = realm.flow_by_alias(alias).map(|flow| walk(realm, flow)).unwrap_or_default();
+    let steps = realm.flow_by_alias(alias).map_or_default(|flow| walk(realm, flow));
     let mut missing = BTreeSet::new();
     for step in steps.iter().filter(|step| step.execution.requirement != Requirement::Disabled) {
         let config = Flows::of(realm).config(step.execution);

@@ -64,7 +64,7 @@ pub fn why_nobody_passes(realm: &RealmView, alias: &str) -> Option<String> {
 
 /// Returns the names in the enabled steps of a flow that can be no role, whichever client their prefix names.
 fn unknown_roles<'a>(realm: &'a RealmView, alias: &str) -> BTreeSet<&'a str> {
-    let steps = realm.flow_by_alias(alias).map(|flow| walk(realm, flow)).unwrap_or_default();
+    let steps = realm.flow_by_alias(alias).map_or_default(|flow| walk(realm, flow));
     let enabled = steps.iter().filter(|step| step.execution.requirement != Requirement::Disabled);
     let configs = enabled.filter_map(|step| {
         realm.configs.iter().find(|config| step.execution.config.as_ref() == Some(&config.id))

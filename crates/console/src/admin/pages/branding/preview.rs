@@ -87,7 +87,7 @@ impl Preview {
     }
 
     pub(in crate::admin::pages) fn thumbnails(&self) -> Thumbnails {
-        let html = self.samples.first().map(|(_, html)| html.clone()).unwrap_or_default();
+        let html = self.samples.first().map_or_default(|(_, html)| html.clone());
         Thumbnails {
             problem: self.problem.clone(),
             omission: self.omission,

@@ -151,8 +151,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
     let client = &view.client;
     let page = overview(&cx, &view).await?;
     let is_read_only = is_management(&cx, client).await?;
-    let settings =
-        cx.realm.provisioning_of(&client.id).map(|target| target.settings.masked()).unwrap_or_default();
+    let settings = cx.realm.provisioning_of(&client.id).map_or_default(|target| target.settings.masked());
     let form = settings_form(&settings)
         .read_only(is_read_only)
         .test("Test connection", |submission| test(&cx, client, submission));

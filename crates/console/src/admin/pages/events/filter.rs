@@ -175,7 +175,7 @@ pub(super) async fn of_admin_events(cx: &Context) -> Result<AdminFilter, Error> 
 /// Query parameters, each after an `&`. Empty ones are left out, and so are times that the admin API cannot take.
 fn api_query(pairs: Vec<(&str, &str)>, from: Option<i64>, to: Option<i64>, ascending: bool) -> String {
     let [from, to] = [from, to].map(|at| at.filter(|at| (0..i64::MAX).contains(at)));
-    let [from, to] = [from, to].map(|at| at.map(|at| at.to_string()).unwrap_or_default());
+    let [from, to] = [from, to].map(|at| at.map_or_default(|at| at.to_string()));
     let rest =
         [("dateFrom", from.as_str()), ("dateTo", &to), ("direction", if ascending { "asc" } else { "" })];
     let all = pairs.into_iter().chain(rest).filter(|(_, value)| !value.is_empty());

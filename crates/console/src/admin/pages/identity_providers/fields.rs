@@ -191,8 +191,7 @@ pub(super) fn new<'a>(
 
 /// The form that edits a provider. `current` is its masked representation.
 pub(super) fn edit<'a>(cx: &'a Context, idp: &IdentityProvider, current: &Value) -> Form<'a> {
-    let mut groups =
-        providers::provider(&idp.provider_id).map(|kind| groups(kind, false)).unwrap_or_default();
+    let mut groups = providers::provider(&idp.provider_id).map_or_default(|kind| groups(kind, false));
     if let Some(organization) = idp.organization_id.as_ref().and_then(|id| cx.realm.organizations.find(id)) {
         let mut fields = Vec::new();
         // The organization's page has the domains of any other link.

@@ -68,8 +68,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
         let own = cx.realm.localization_texts(locale).unwrap_or_default();
         texts.extend(own.into_iter().map(|(key, text)| (key, locale, text)));
     }
-    let scope = chosen.map(|locale| format!(" for {locale}")).unwrap_or_default();
-    let query = chosen.map(|locale| path!("?locale={}", locale)).unwrap_or_default();
+    let scope = chosen.map_or_default(|locale| format!(" for {locale}"));
+    let query = chosen.map_or_default(|locale| path!("?locale={}", locale));
     let add = cx.link("Add text", &format!("{LIST}/new{query}"));
     let mut page =
         frame(&cx, format!("The realm has {} of its own{scope}.", count(texts.len(), "text", "texts")))

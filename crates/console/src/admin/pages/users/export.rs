@@ -108,12 +108,11 @@ fn cells(cx: &Context, user: &User, last_sign_in: Option<UnixMs>) -> Vec<String>
         eligibility::check_account(&cx.realm, user).is_ok().to_string(),
         user.email_verified.to_string(),
         rfc3339(UnixMs(user.created_timestamp)),
-        last_sign_in.map(rfc3339).unwrap_or_default(),
+        last_sign_in.map_or_default(rfc3339),
     ];
     let values = user_profile::values_of(user);
     cells.extend(
-        attributes(cx)
-            .map(|name| values.get(name).map(|list| list.join(VALUE_SEPARATOR)).unwrap_or_default()),
+        attributes(cx).map(|name| values.get(name).map_or_default(|list| list.join(VALUE_SEPARATOR))),
     );
     if has_unmanaged(cx) {
         cells.push(json!(cx.realm.profile().unmanaged(user, ProfileEditor::Admin)).to_string());

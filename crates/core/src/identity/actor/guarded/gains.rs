@@ -84,7 +84,7 @@ impl Actor {
         if let Some(own) = self.as_provisioner() {
             return own.check_user(self, realm, before, after);
         }
-        let held = before.map(|record| self.advantages(realm, record, None)).unwrap_or_default();
+        let held = before.map_or_default(|record| self.advantages(realm, record, None));
         if self.advantages(realm, after, None).iter().all(|permission| held.contains(permission)) {
             return Ok(());
         }

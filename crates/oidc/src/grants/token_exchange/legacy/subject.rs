@@ -168,7 +168,7 @@ async fn impersonated(
     }
     if is_accepted && core.may_impersonate_by_exchange(realm, impersonator.as_ref(), cx.client, &user).await?
     {
-        let evidence = presented.map(|impersonator| impersonator.live.user.evidence()).unwrap_or_default();
+        let evidence = presented.map_or_default(|impersonator| impersonator.live.user.evidence());
         return cx.admit(AdmissionPath::ImpersonationExchange, &user.user.id, evidence).await;
     }
     let reason = if presented.is_some() {

@@ -97,7 +97,7 @@ pub(super) fn spring_login(values: &Values<'_>) -> Vec<String> {
     let [issuer, id, secret, redirect] = values.quoted(spring);
     let method = values.method();
     let properties = format!(
-        "# application.yaml, with spring-boot-starter-oauth2-client
+        "# application.yaml, with spring-boot-starter-security-oauth2-client
 spring.security.oauth2.client:
   provider.keyraft:
     issuer-uri: {issuer}
@@ -126,7 +126,7 @@ SecurityFilterChain security(HttpSecurity http, ClientRegistrationRepository cli
 pub(super) fn spring_api(values: &Values<'_>) -> Vec<String> {
     let [issuer, id, ..] = values.quoted(spring);
     vec![format!(
-        "# application.yaml, with spring-boot-starter-oauth2-resource-server
+        "# application.yaml, with spring-boot-starter-security-oauth2-resource-server
 spring.security.oauth2.resourceserver.jwt:
   issuer-uri: {issuer}
   audiences:
