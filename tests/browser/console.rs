@@ -1,5 +1,6 @@
 //! The admin console in Chromium.
 
+mod calm;
 mod day;
 mod every_page;
 mod scim;

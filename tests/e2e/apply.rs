@@ -9,6 +9,7 @@ mod interruptions;
 mod login_hook;
 mod property;
 mod realms;
+mod recommended;
 mod tool;
 mod workflows;
 

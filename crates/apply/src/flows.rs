@@ -12,6 +12,7 @@ use anyhow::{bail, ensure};
 use http::Method;
 use serde_json::{Value, json};
 
+pub(crate) use self::read::steps_path;
 use self::{
     replace::is_temporary,
     tree::{Differences, Edit, Flow, Step},

@@ -25,6 +25,7 @@ mod plan;
 mod policies;
 mod providers;
 mod provisioning;
+mod recommended;
 mod roles;
 mod schema;
 mod scopes;
@@ -38,6 +39,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 use keyraft_crypto::password::Hasher;
+use keyraft_management::recommended::{Recommendation, labels};
 use keyraft_model::UnixMs;
 use keyraft_realm::admin_roles::MASTER;
 use keyraft_transfer::{
@@ -66,6 +68,8 @@ pub struct ApplyOptions {
     pub send_secrets: bool,
     /// Whether `enabled: true` also enables a user whom another party has disabled.
     pub lift_blocks: bool,
+    /// Whether to add the recommended settings that neither the file nor the realm has.
+    pub recommended: bool,
     /// The time against which the files are validated.
     pub now: UnixMs,
 }
@@ -76,6 +80,8 @@ struct Checked {
     exists: bool,
     /// The changes that applying it would make.
     plan: Plan,
+    /// The recommended settings that the realm lacks afterwards.
+    missing: Vec<Recommendation>,
 }
 
 /// Reads the realms of a file or an export directory, in the order in which they must be applied.
@@ -135,11 +141,16 @@ pub async fn apply_all(
 async fn check(
     server: &mut AdminClient,
     hasher: &Hasher,
-    file: Representation,
+    mut file: Representation,
     options: ApplyOptions,
 ) -> anyhow::Result<Checked> {
     server.select(name_of(&file));
     let current = server.read("").await?;
+    if options.recommended {
+        recommended::add(server, &mut file, current.as_ref());
+    }
+    let missing = recommended::missing(&file, current.as_ref());
+
     let scripts = scripts::deployed(server, &file).await;
     let preview = validation::preview(hasher, &file, current.as_ref(), scripts, options.now).await?;
     let job = Job {
@@ -148,12 +159,13 @@ async fn check(
         prunes: options.prune,
         sends_secrets: options.send_secrets,
         lifts_blocks: options.lift_blocks,
+        adds_recommended: options.recommended,
     };
     let exists = current.is_some();
     let mut plan = Plan::default();
     let mode = if exists { Mode::Compare } else { Mode::Describe };
     Pass::new(server, &job, mode, &mut plan).run().await?;
-    Ok(Checked { job, exists, plan })
+    Ok(Checked { job, exists, plan, missing })
 }
 
 async fn apply(server: &mut AdminClient, checked: &Checked, done: &mut Plan) -> anyhow::Result<()> {
@@ -193,6 +205,7 @@ fn warn(checked: &Checked) {
         print_error(&format!("warning: {placeholder} was not substituted"));
     }
     if !checked.plan.is_empty() {
+        warn_of_missing_recommendations(checked);
         for (title, lines) in [
             ("migrated", &report.migrated),
             ("not supported by Keyraft", &report.unbuilt),
@@ -203,4 +216,21 @@ fn warn(checked: &Checked) {
             }
         }
     }
+}
+
+fn warn_of_missing_recommendations(checked: &Checked) {
+    if checked.missing.is_empty() {
+        return;
+    }
+
+    let name = checked.job.desired.name();
+    let remedy = if checked.job.adds_recommended {
+        "the file sets them otherwise, or they would refuse this command's own token"
+    } else {
+        "--recommended adds them"
+    };
+    print_error(&format!(
+        "note: realm {name} lacks recommended settings ({remedy}): {}",
+        labels(&checked.missing)
+    ));
 }

@@ -10,8 +10,8 @@ use serde_json::Value;
 
 use super::{
     actions, authorization, catalog::Catalog, clients, components, desired::Desired, diff, endpoints, flows,
-    groups, localization, organizations, plan::Plan, policies, providers, provisioning, roles, schema,
-    scopes, settings, users, workflows,
+    groups, localization, organizations, plan::Plan, policies, providers, provisioning, recommended, roles,
+    schema, scopes, settings, users, workflows,
 };
 use crate::admin_client::{AdminClient, has_status, segment};
 
@@ -32,15 +32,18 @@ pub(crate) enum Mode {
 }
 
 /// The input of all passes over one realm.
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub(crate) struct Job {
     pub(crate) desired: Desired,
     pub(crate) preview: ImportPreview,
     pub(crate) prunes: bool,
     pub(crate) sends_secrets: bool,
     pub(crate) lifts_blocks: bool,
+    pub(crate) adds_recommended: bool,
 }
 
 /// The state of a pass.
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 pub(crate) struct Pass<'a> {
     pub(crate) server: &'a mut AdminClient,
     pub(crate) realm: &'a Desired,
@@ -49,6 +52,7 @@ pub(crate) struct Pass<'a> {
     pub(crate) prunes: bool,
     pub(crate) sends_secrets: bool,
     pub(crate) lifts_blocks: bool,
+    adds_recommended: bool,
     pub(crate) plan: &'a mut Plan,
     pub(crate) catalog: Catalog,
     /// The titles and paths of the objects to delete at the end.
@@ -60,7 +64,7 @@ impl<'a> Pass<'a> {
         let realm = &job.desired;
         let preview = &job.preview;
         let catalog = Catalog::default();
-        let Job { prunes, sends_secrets, lifts_blocks, .. } = *job;
+        let Job { prunes, sends_secrets, lifts_blocks, adds_recommended, .. } = *job;
         Self {
             server,
             realm,
@@ -69,6 +73,7 @@ impl<'a> Pass<'a> {
             prunes,
             sends_secrets,
             lifts_blocks,
+            adds_recommended,
             plan,
             catalog,
             deletions: Vec::new(),
@@ -121,6 +126,9 @@ impl<'a> Pass<'a> {
         actions::reconcile(self).await?;
         components::reconcile(self).await?;
         settings::reconcile(self).await?;
+        if self.adds_recommended && self.mode != Mode::Describe {
+            Box::pin(recommended::accept_recovery_codes(self)).await?;
+        }
         Box::pin(endpoints::webhooks(self)).await?;
         localization::reconcile(self).await
     }

@@ -22,6 +22,7 @@ mod session;
 mod sign_in;
 mod sign_in_link;
 mod ui;
+mod zone;
 
 use axum::{Router, routing::get};
 pub use error::describe_row;

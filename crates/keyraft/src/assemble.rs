@@ -396,6 +396,7 @@ pub(crate) fn first_admin(config: &Config) -> bootstrap::BootstrapAdmin {
         password: admin.password.clone(),
         client_id: admin.client_id.clone(),
         client_secret: admin.client_secret.clone(),
+        has_lockouts: config.mode == crate::config::Mode::Production,
     }
 }
 

@@ -45,6 +45,7 @@ pub mod organizations;
 mod permissions_client;
 pub mod provisioning;
 pub mod realms;
+pub mod recommended;
 pub mod references;
 pub mod revisions;
 pub mod role_lists;

@@ -83,6 +83,11 @@ declare!(
         .required()
         .at_least(0)
         .or(5);
+    pub const CONSOLE_FRESH_SIGN_IN: Setting<i64> =
+        Setting::seconds("keyraft.console.fresh-sign-in", "Ask to sign in again after")
+            .help("After this time, the administrators who sign in to this realm confirm a dangerous change by a new sign-in.")
+            .within(60, 86_400)
+            .or(900);
     pub const EMAIL_CHANGE_LINK_LIFESPAN: Number =
         link_lifespan("actionTokenGeneratedByUserLifespan.update-email", "Email change link lifespan");
     pub const FRONTEND_URL: Setting = Setting::text("frontendUrl", "Frontend URL").help(

@@ -5,6 +5,7 @@
 
 use keyraft_core::{Core, Error, storage::disk_cache::DiskCacheKey};
 use keyraft_crypto::{Secret, password::Hasher, random};
+use keyraft_management::recommended::{self, Recommendation};
 use keyraft_model::{
     Client, Conflict, EntityKind, RoleId, ScopeId, UnixMs, User, client_attribute, text::lower,
     user_attribute,
@@ -16,7 +17,7 @@ use keyraft_store::{
 
 use super::{
     import::{self, ImportBatch, TransferProgress},
-    realm_data::{RealmData, UserData},
+    realm_data::{RealmData, Representation, UserData},
     realm_defaults,
 };
 
@@ -31,6 +32,8 @@ pub struct BootstrapAdmin {
     pub client_id: String,
     /// The admin client's secret.
     pub client_secret: Option<Secret>,
+    /// Whether wrong passwords lock the administrators of a new `master` out for a while.
+    pub has_lockouts: bool,
 }
 
 impl BootstrapAdmin {
@@ -83,11 +86,25 @@ pub async fn ensure_master(
 
 /// Builds a new `master` realm with the bootstrap administrator, without storing it.
 async fn fresh_master(hasher: &Hasher, first: &BootstrapAdmin, now: UnixMs) -> Result<RealmData, Error> {
-    let (mut data, _) =
-        import::build_realm(hasher, realm_defaults::master(), now, &TransferProgress::default()).await?;
+    let master = recommended_master(first.has_lockouts);
+    let (mut data, _) = import::build_realm(hasher, master, now, &TransferProgress::default()).await?;
     add_bootstrap_admin(&mut data, hasher, first, now).await?;
     set_own_management_client(&mut data);
     Ok(data)
+}
+
+/// Returns Keycloak's `master` with those recommended settings that leave scripts and Terraform working.
+fn recommended_master(has_lockouts: bool) -> Representation {
+    let mut wanted = vec![Recommendation::StoredEvents, Recommendation::PasskeyName];
+    if has_lockouts {
+        wanted.push(Recommendation::BruteForceDetection);
+    }
+
+    // The patch replaces Keycloak's defaults, so it is the defaults that are filled in.
+    let defaults = realm_defaults::master();
+    let mut master = recommended::patch(&defaults.clone().into(), &wanted);
+    recommended::fill_in(&mut master, defaults);
+    master
 }
 
 /// Adds the bootstrap administrator to an imported `master` that has no users, as Keycloak does. Returns whether it was

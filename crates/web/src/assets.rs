@@ -80,7 +80,9 @@ pub(crate) use style;
 
 const TOKENS: &str = style!("tokens.css");
 const CONTROLS: &str = style!("controls.css");
-const ADMIN_SCRIPTS: [&str; 9] = [
+const ADMIN_SCRIPTS: [&str; 12] = [
+    include_str!("../../../web/scripts/admin/chart.js"),
+    include_str!("../../../web/scripts/admin/choosers.js"),
     include_str!("../../../web/scripts/admin/copy.js"),
     include_str!("../../../web/scripts/admin/dialog.js"),
     include_str!("../../../web/scripts/admin/fields.js"),
@@ -89,6 +91,7 @@ const ADMIN_SCRIPTS: [&str; 9] = [
     include_str!("../../../web/scripts/admin/palette.js"),
     include_str!("../../../web/scripts/admin/picker.js"),
     include_str!("../../../web/scripts/admin/shortcuts.js"),
+    include_str!("../../../web/scripts/admin/sign-in-again.js"),
     include_str!("../../../web/scripts/admin/times.js"),
 ];
 
@@ -225,8 +228,8 @@ mod tests {
             (Asset::SignOutScript, "sign-out.js", 1_024),
             (Asset::RecaptchaScript, "recaptcha.js", 512),
             (Asset::Mark, "mark.svg", 512),
-            (Asset::AdminStyle, "admin.css", 7_168),
-            (Asset::AdminScript, "admin.js", 8_192),
+            (Asset::AdminStyle, "admin.css", 8_192),
+            (Asset::AdminScript, "admin.js", 11_264),
             (Asset::Htmx, "htmx.js", 18_432),
             (Asset::WebAuthnScript, "webauthn.js", 5_120),
             (Asset::ManualStyle, "manual.css", 6_144),

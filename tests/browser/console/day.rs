@@ -42,13 +42,13 @@ async fn checklist_leads_from_the_welcome_page_to_the_claims_of_a_token() -> Res
 
     follow(&browser, "Create a realm").await?;
     fill_in(&browser, &[("realm", "acme")]).await?;
-    see(&browser, "#content", "First steps").await?;
+    see(&browser, "#content", "Step 1 of 3.").await?;
 
     follow(&browser, "Add a client").await?;
     follow(&browser, "Choose Single-page application").await?;
     fill_in(&browser, &[("clientId", "shop"), ("redirectUris", "https://shop.test/")]).await?;
     see(&browser, "#content", "new Keycloak").await?;
-    home_shows(&browser, "Add a client: done.").await?;
+    home_shows(&browser, "Step 2 of 3.").await?;
 
     follow(&browser, "Create a user").await?;
     let name = "alice";
@@ -65,7 +65,7 @@ async fn checklist_leads_from_the_welcome_page_to_the_claims_of_a_token() -> Res
     let users = keyraft.read("/admin/realms/acme/users").await?;
     let id = users[0]["id"].as_str().context("no user")?.to_owned();
     let alice = Person { id, name: name.into(), password: password.into(), otp_secret: String::new() };
-    home_shows(&browser, "Create a user: done.").await?;
+    home_shows(&browser, "Step 3 of 3.").await?;
 
     follow(&browser, "Make a test sign-in").await?;
     browser.press("#submit").await?;
@@ -79,7 +79,7 @@ async fn checklist_leads_from_the_welcome_page_to_the_claims_of_a_token() -> Res
     }
 
     home_shows(&browser, "1 session is active.").await?;
-    ensure!(!browser.text("#content").await?.contains("First steps"), "the checklist is not complete");
+    ensure!(!browser.text("#content").await?.contains("Next step"), "a step is not done");
     Ok(())
 }
 

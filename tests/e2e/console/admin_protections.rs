@@ -19,7 +19,7 @@ async fn refused_clients_are_listed_until_they_are_given_the_scope() -> Result<(
     let realm = keyraft.realm("console-protections", json!({"clients": clients, "users": [robot]})).await?;
     let mut console = Console::of(&realm).await?;
     let page = "settings/admin-protections";
-    assert!(console.open("home").await?.href("Protect administration")?.contains(page));
+    assert!(console.open("home").await?.texts(".rows").concat().contains("Protect administration"));
     assert_eq!(console.open(page).await?.texts("tbody th a"), ["robot", "full"]);
 
     console
@@ -28,6 +28,6 @@ async fn refused_clients_are_listed_until_they_are_given_the_scope() -> Result<(
 
     assert_eq!(console.open(page).await?.texts("tbody th a"), ["full"]);
     assert_eq!(keyraft.read(&realm.path("")).await?["attributes"]["keyraft.admin-protections"], "true");
-    assert!(console.open("home").await?.href("Protect administration").is_err());
+    assert!(!console.open("home").await?.texts(".rows").concat().contains("Protect administration"));
     Ok(())
 }

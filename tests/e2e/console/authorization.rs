@@ -237,9 +237,9 @@ async fn version_1_has_a_permissions_tab_that_leads_to_each_permission() -> Resu
         (format!("clients/{client}"), "token-exchange"),
     ];
     for (object, scope) in objects {
-        assert!(
-            console.open(&object).await?.href("Permissions")?.ends_with(&format!("{object}/permissions"))
-        );
+        // A client has the link in the second row of its tab "Roles and access".
+        let page = if object.starts_with("clients/") { format!("{object}/roles") } else { object.clone() };
+        assert!(console.open(&page).await?.href("Permissions")?.ends_with(&format!("{object}/permissions")));
         let tab = console.submit(&format!("{object}/permissions"), &[("enabled", "true")]).await?;
         let permission = console.follow(&tab, scope).await?;
         assert!(

@@ -69,8 +69,8 @@ async fn home_leads_through_the_first_steps_and_reports_what_needs_attention() -
     );
     console.base = console.base.replace("console/master/", "console/console-home/");
     let home = console.open("home").await?;
-    assert_eq!(home.texts(".lede"), ["0 sessions are active. 8 things need attention."]);
-    assert_eq!(home.texts(".state.off"), ["Add a client.", "Create a user.", "Make a test sign-in."]);
+    assert_eq!(home.texts(".lede"), ["0 sessions are active. 4 things need attention."]);
+    assert_eq!(home.texts(".state.off"), ["Add a client."]);
     assert!(home.text().contains("does not store sign-in events") && !home.has(".figures"));
 
     realm
@@ -97,17 +97,15 @@ async fn home_leads_through_the_first_steps_and_reports_what_needs_attention() -
         format!("The client {MARKUP} allows redirects to any host."),
         format!("The client {MARKUP} allows the implicit flow."),
         "SSL is not required.".to_owned(),
-        "Passwords have no minimum length of 8 or more.".to_owned(),
-        "Any application that an administrator signs in to can call the admin API.".to_owned(),
         "\"Forgot password\" can skip a user's second factor.".to_owned(),
-        "Passkeys are registered under the name keycloak.".to_owned(),
+        "This realm lacks 9 recommended settings.".to_owned(),
     ];
     assert_eq!(home.texts(".state.care"), problems);
-    assert_eq!(home.texts(".lede"), ["2 sessions are active. 8 things need attention."]);
+    assert_eq!(home.texts(".lede"), ["2 sessions are active. 6 things need attention."]);
     assert_eq!(home.texts(".figures dd"), ["2", "1", "1"]);
     assert!(home.attributes(".chart", "aria-label")[0].contains("2 succeeded and 1 failed"));
     assert!(home.texts("tbody tr").contains(&"admin-cli2".to_owned()), "{}", home.text());
-    assert!(home.text().contains("created the user alice.") && !home.text().contains("First steps"));
+    assert!(home.text().contains("created the user alice.") && !home.text().contains("Next step"));
     let path = format!("users/{}", alice.id);
     assert!(!home.text().contains(&path) && console.open("events/admin").await?.text().contains(&path));
 

@@ -13,7 +13,7 @@ use super::{
 use crate::keyraft;
 
 /// The fields that a form which is no edit shows at first.
-const SHOWN: &str = "#form:not([data-edit]) section > .setting:not([data-idle]) > div > code";
+const SHOWN: &str = "#form:not([data-edit]) section > .setting:not([data-idle], :has(> .field > div > .copyable)) > div:not(.field)";
 
 /// Verbs with which an instruction starts.
 const IMPERATIVES: [&str; 20] = [
@@ -140,17 +140,15 @@ async fn fold_opens_when_it_holds_an_error() -> Result<()> {
 }
 
 #[tokio::test]
-async fn name_of_a_setting_breaks_between_its_words() -> Result<()> {
+async fn api_name_of_a_setting_appears_only_in_the_api_call() -> Result<()> {
     let keyraft = keyraft().await?;
-    let realm = keyraft.realm("breaks", json!({})).await?;
-    let advanced = format!("clients/{}/advanced", realm.client("shop", json!({})).await?);
+    let realm = keyraft.realm("plain-labels", json!({})).await?;
     let mut console = Console::of(&realm).await?;
-    for (path, name) in [
-        (advanced.as_str(), "<code>access.<wbr>token.<wbr>lifespan</code>"),
-        ("settings/tokens", "<code>access<wbr>Token<wbr>Lifespan</code>"),
-    ] {
-        assert!(console.open(path).await?.0.body.contains(name), "{name}");
-    }
+    let page = console.open("settings/tokens").await?;
+    assert!(!page.texts(".setting").concat().contains("accessTokenLifespan"));
+
+    let preview = console.post(&page, &[("accessTokenLifespan", "7 minutes")]).await?;
+    assert!(preview.texts("#api-call").concat().contains("accessTokenLifespan"));
     Ok(())
 }
 

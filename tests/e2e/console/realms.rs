@@ -75,7 +75,7 @@ fn within(console: &Console, realm: &str) -> Console {
 }
 
 #[tokio::test]
-async fn new_realm_has_the_ticked_recommendations_and_home_links_to_the_others() -> Result<()> {
+async fn new_realm_has_the_recommended_settings_unless_they_are_unticked() -> Result<()> {
     let keyraft = keyraft().await?;
     let mut console = master_user(&keyraft, "founder", "admin", None).await?;
     let remember = async |realm: &str| keyraft.realm_to_be(realm).change(json!({"rememberMe": true})).await;
@@ -86,40 +86,32 @@ async fn new_realm_has_the_ticked_recommendations_and_home_links_to_the_others()
     let safe = keyraft.read("/admin/realms/safe").await?;
     assert_eq!(safe["webAuthnPolicyPasswordlessRpEntityName"], "Safe Shop");
 
-    let boxes = console.open("realms/new").await?.attributes("#form [checked]", "name");
-    let fields: Vec<_> = boxes.iter().map(|name| (name.as_str(), "")).chain([("realm", "bare")]).collect();
-    console.submit("realms/new", &fields).await?;
+    assert_eq!(console.open("realms/new").await?.attributes("#form [checked]", "name"), ["recommended"]);
+    console.submit("realms/new", &[("realm", "bare"), ("recommended", "")]).await?;
     keyraft.admin(Method::POST, "/admin/realms", Some(json!({"realm": "by-api"}))).await?;
     let bare = keyraft.read("/admin/realms/bare").await?;
     let by_api = keyraft.read("/admin/realms/by-api").await?;
-    for name in &boxes {
-        let value = |realm: &serde_json::Value| match name.as_str() {
-            "secondFactorOnReset" => realm["attributes"]["keyraft.second-factor.on-reset"].clone(),
-            "offerRecoveryCodes" => realm["attributes"]["keyraft.offerRecoveryCodes"].clone(),
-            "accountChangesEmail" => realm["attributes"]["keyraft.email.account-changes"].clone(),
-            "verificationLinkLifespan" => {
-                realm["attributes"]["actionTokenGeneratedByUserLifespan.verify-email"].clone()
-            }
-            "adminProtections" => realm["attributes"]["keyraft.admin-protections"].clone(),
-            "securityKeyInPasswordGrant" => {
-                realm["attributes"]["keyraft.second-factor.key-in-password-grant"].clone()
-            }
-            _ => realm[name].clone(),
-        };
-        assert!(value(&bare) == value(&by_api) && value(&safe) != value(&by_api), "{name}");
+    for setting in [
+        "/passwordPolicy",
+        "/bruteForceProtected",
+        "/eventsEnabled",
+        "/webAuthnPolicyRpEntityName",
+        "/ssoSessionIdleTimeoutRememberMe",
+        "/attributes/keyraft.second-factor.on-reset",
+        "/attributes/keyraft.offerRecoveryCodes",
+        "/attributes/keyraft.email.account-changes",
+        "/attributes/actionTokenGeneratedByUserLifespan.verify-email",
+        "/attributes/keyraft.admin-protections",
+        "/attributes/keyraft.second-factor.key-in-password-grant",
+    ] {
+        assert_eq!(bare.pointer(setting), by_api.pointer(setting), "{setting}");
+        assert_ne!(safe.pointer(setting), by_api.pointer(setting), "{setting}");
     }
     let verification = "webAuthnPolicyPasswordlessUserVerificationRequirement";
     assert_eq!(safe[verification], by_api[verification]);
 
-    remember("bare").await?;
-    let smtp_server = json!({"host": "localhost", "from": "id@example.com"});
-    keyraft.realm_to_be("bare").change(json!({"smtpServer": smtp_server, "verifyEmail": true})).await?;
-    let fixes = within(&console, "bare").open("home").await?.attributes(".rows a[href*='#']", "href");
-    assert_eq!((boxes.len(), fixes.len()), (11, 7));
-    for (page, field) in fixes.iter().filter_map(|href| href.split_once('#')) {
-        let page = Screen::new(console.agent.open(&format!("{}{page}", keyraft.url())).await?)?;
-        assert!(page.has(&format!("[id={field:?}]")), "{field}");
-    }
+    let home = within(&console, "bare").open("home").await?;
+    assert_eq!(home.texts(".state.care"), ["This realm lacks 11 recommended settings."]);
     Ok(())
 }
 
@@ -129,9 +121,9 @@ async fn document_title_names_the_page_the_realm_and_the_product_once() -> Resul
     let mut master = master_user(&keyraft, "title-reader", "admin", None).await?;
     master.submit("realms/new", &[("realm", "titled"), ("displayName", "<b>Shop")]).await?;
     let mut shop = within(&master, "titled");
-    assert_eq!(master.open("home").await?.texts("head title"), ["Keyraft"]);
+    assert_eq!(master.open("home").await?.texts("head title"), ["master · Keyraft"]);
     assert_eq!(master.open("users").await?.texts("head title"), ["Users · Keyraft"]);
-    assert_eq!(shop.open("home").await?.texts("head title"), ["<b>Shop · Keyraft"]);
+    assert_eq!(shop.open("home").await?.texts("head title"), ["titled · <b>Shop · Keyraft"]);
     assert_eq!(shop.open("users").await?.texts("head title"), ["Users · <b>Shop · Keyraft"]);
     Ok(())
 }
@@ -142,7 +134,7 @@ async fn creation_of_a_realm_starts_its_history() -> Result<()> {
     for role in ["admin", "create-realm"] {
         let name = format!("by-{role}");
         let mut console = master_user(&keyraft, &name, role, None).await?;
-        console.submit("realms/new", &[("realm", &name), ("eventsEnabled", "")]).await?;
+        console.submit("realms/new", &[("realm", &name), ("recommended", "")]).await?;
         let history = within(&console, &name).open("settings/history").await?;
         assert!(history.texts(".timeline li").concat().contains("created"), "{}", history.text());
     }

@@ -1,4 +1,4 @@
-// Hides the fields that do not apply, opens the fold that a link leads into, and closes the menu of a tab.
+// Hides the fields that do not apply, and opens the fold that a link leads into.
 {
   /**
    * Whether a setting applies. It does unless the control that it depends on has another value, or is hidden itself.
@@ -39,16 +39,4 @@
 
   addEventListener("change", hideDependents);
   for (const type of ["pageshow", "hashchange"]) addEventListener(type, reveal);
-
-  const openMenu = () => document.querySelector(".tabs [open]");
-  for (const type of ["click", "focusin"]) {
-    addEventListener(type, ({ target }) => {
-      if (target instanceof Node && !openMenu()?.contains(target)) openMenu()?.removeAttribute("open");
-    });
-  }
-  addEventListener("keydown", ({ key }) => {
-    if (key !== "Escape") return;
-    openMenu()?.querySelector("summary")?.focus();
-    openMenu()?.removeAttribute("open");
-  });
 }

@@ -13,7 +13,7 @@ use super::{
 };
 
 /// Returns the path of the flat list of all steps in and below a flow.
-pub(super) fn steps_path(alias: &str) -> String {
+pub(crate) fn steps_path(alias: &str) -> String {
     format!("{}/executions", path_of(FLOWS, alias))
 }
 

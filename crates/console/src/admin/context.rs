@@ -21,6 +21,7 @@ use super::{
     route::{Parameters, Route},
     session::Session,
     ui::Link,
+    zone::Zone,
 };
 
 /// Formats a path or query like `format!`, and percent-encodes every argument.
@@ -53,6 +54,7 @@ pub(super) struct Request {
     pub(super) path: String,
     pub(super) query: Fields,
     pub(super) headers: HeaderMap,
+    pub(super) zone: Zone,
     pub(super) origin: RequestOrigin,
     pub(super) id: RequestId,
     /// The body of a `POST`. Only a form can read it.

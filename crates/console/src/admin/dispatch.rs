@@ -34,6 +34,7 @@ use super::{
     route::{self, Route},
     session::{self, Sealer, Session},
     sign_in,
+    zone::Zone,
 };
 
 /// The cookie that carries the message of a redirect to the next page.
@@ -107,6 +108,7 @@ async fn dispatch(
         path: path.to_owned(),
         query,
         headers: req.headers.clone(),
+        zone: Zone::of(&req.headers),
         origin: req.origin.clone(),
         id: req.id.unwrap_or_else(RequestId::current),
         posted,

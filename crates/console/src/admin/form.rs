@@ -31,7 +31,7 @@ use serde_json::Value;
 
 pub(super) use self::{
     api::{ApiCall, shell_quote},
-    field::{Choice, Field},
+    field::{Choice, Chooser, Field},
     posted::Posted,
 };
 use super::{

@@ -32,6 +32,7 @@ const GUIDES: &[(&str, &str)] = &[
     ("clients/*/sessions", "guides/logout.md"),
     ("clients/deleted", "guides/undo.md"),
     ("cluster", "operate/clustering.md"),
+    ("confirmed", OVERVIEW),
     ("events", "guides/audit-log.md"),
     ("events/refusals", "operate/troubleshooting.md"),
     ("events/usage", "guides/usage.md"),

@@ -32,6 +32,8 @@ const LATEST_AMONG: u8 = 100;
 #[template(path = "console/timeline.html")]
 pub(super) struct Timeline {
     days: Vec<(String, Vec<Entry>)>,
+    /// The name of the zone of the days and times.
+    zone: String,
     /// The sentence that replaces a timeline without entries.
     empty: &'static str,
     links: Vec<Link>,
@@ -45,7 +47,7 @@ pub(super) struct Changes {
 }
 
 impl Timeline {
-    fn new(entries: Vec<Entry>, empty: &'static str) -> Self {
+    fn new(cx: &Context, entries: Vec<Entry>, empty: &'static str) -> Self {
         let mut days: Vec<(String, Vec<Entry>)> = Vec::new();
         for entry in entries {
             match days.last_mut() {
@@ -53,7 +55,7 @@ impl Timeline {
                 _ => days.push((entry.day(), vec![entry])),
             }
         }
-        Self { days, empty, links: Vec::new() }
+        Self { days, zone: cx.zone.name().to_owned(), empty, links: Vec::new() }
     }
 }
 
@@ -99,7 +101,8 @@ pub(super) async fn show(
     let link =
         |text, before: &str| cx.link(text, &cx.here_with(&[("before", before)])).button().current(false);
     let links = [cursor.map(|_| link("Newest", "")), next.map(|next| link("Older", &next.0.to_string()))];
-    let timeline = Timeline { links: links.into_iter().flatten().collect(), ..Timeline::new(entries, empty) };
+    let timeline =
+        Timeline { links: links.into_iter().flatten().collect(), ..Timeline::new(cx, entries, empty) };
     Ok(page.with(Section::new("History").with(Paragraph::new(scope(cx))).with(timeline)))
 }
 
@@ -138,7 +141,7 @@ pub(super) async fn latest(cx: &Context, limit: usize) -> Result<Timeline, Error
     for revision in revisions.iter().take(limit) {
         entries.push(Entry::of_revision(cx, revision).await?.without_changes());
     }
-    Ok(Timeline::new(entries, "There is no recent console change that you may view."))
+    Ok(Timeline::new(cx, entries, "There is no recent console change that you may view."))
 }
 
 #[cfg(test)]

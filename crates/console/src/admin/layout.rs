@@ -3,7 +3,7 @@
 use askama::Template;
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
-use keyraft_core::{Error, services::external_mappers::MapperFailure};
+use keyraft_core::{Error, RealmView, services::external_mappers::MapperFailure};
 use keyraft_model::Realm;
 use keyraft_oidc::realm_request::RealmRequest;
 use keyraft_web::{
@@ -26,7 +26,7 @@ use super::{
 #[template(path = "console/layout.html")]
 struct Layout<'a> {
     page: &'a Page,
-    realm: &'a str,
+    realm: &'a RealmView,
     /// The path prefix of assets.
     root: &'a str,
     /// The side column; `None` without a session.
@@ -34,12 +34,21 @@ struct Layout<'a> {
     /// The message of the form that redirected here.
     message: Option<String>,
     csrf_token: String,
+    /// The seconds for which the sign-in still allows dangerous acts.
+    fresh_seconds: i64,
+    /// The zone in which the page's times are written; `None` if loading the page again would repeat a submission.
+    zone: Option<&'a str>,
 }
 
-impl Layout<'_> {
+impl<'a> Layout<'a> {
+    fn without_navigation(page: &'a Page, realm: &'a RealmView, root: &'a str) -> Self {
+        let csrf_token = String::new();
+        Self { page, realm, root, navigation: None, message: None, csrf_token, fresh_seconds: 0, zone: None }
+    }
+
     /// The page, the realm and the product, without repeating a name.
     fn title(&self) -> String {
-        let mut names = vec![self.page.title.as_str(), self.realm, "Keyraft"];
+        let mut names = vec![self.page.title.as_str(), self.realm.title(), "Keyraft"];
         names.dedup();
         names.join(" · ")
     }
@@ -58,11 +67,13 @@ impl Layout<'_> {
 pub(super) fn render(cx: &Context, page: &Page, message: Option<String>) -> Response {
     let layout = Layout {
         page,
-        realm: cx.realm.title(),
+        realm: &cx.realm,
         root: cx.origin.admin_root(),
         navigation: Some(Navigation::of(cx)),
         message,
         csrf_token: csrf::token(&cx.session.ticket.csrf),
+        fresh_seconds: cx.session.fresh_for().0 / 1_000,
+        zone: cx.posted.is_none().then(|| cx.zone.name()),
     };
     layout.respond()
 }
@@ -101,14 +112,10 @@ pub(super) fn signed_out(req: &RealmRequest, status: StatusCode, message: &str) 
 
 /// Renders a page without the side column, after an act that ended the administrator's session.
 pub(super) fn last_page(cx: &Context, page: &Page) -> Response {
-    let realm = cx.realm.title();
-    let root = cx.origin.admin_root();
-    Layout { page, realm, root, navigation: None, message: None, csrf_token: String::new() }.respond()
+    Layout::without_navigation(page, &cx.realm, cx.origin.admin_root()).respond()
 }
 
 /// Renders a page for a visitor who may have no session.
 pub(super) fn without_navigation(req: &RealmRequest, page: &Page) -> Response {
-    let realm = req.realm.title();
-    let root = req.origin.admin_root();
-    Layout { page, realm, root, navigation: None, message: None, csrf_token: String::new() }.respond()
+    Layout::without_navigation(page, &req.realm, req.origin.admin_root()).respond()
 }

@@ -1,6 +1,9 @@
-//! The side column: the pages that the administrator may open.
+//! The side column: the pages that the administrator may open, in groups by task.
+//!
+//! It fits on one screen because a rarely used page stands below the entry that it belongs to. Such a page is listed only
+//! while the administrator is in that entry's area, or if the realm uses its feature.
 
-use keyraft_realm::admin_roles::Permission;
+use keyraft_realm::{admin_roles::Permission, federation};
 
 use super::{context::Context, guides, layout, ui::Link};
 use crate::manual;
@@ -10,72 +13,131 @@ pub(super) struct Navigation {
     /// The URL of the realm's pages, with a trailing slash.
     pub(super) base: String,
     pub(super) home: String,
-    /// Headings with their links. The first heading is empty.
-    pub(super) groups: Vec<(&'static str, Vec<Link>)>,
+    /// Headings with their entries. The first heading is empty.
+    pub(super) groups: Vec<(&'static str, Vec<Entry>)>,
+    pub(super) account: Link,
     /// The links that stay in view while the column scrolls.
     pub(super) always: [Link; 3],
 }
 
+/// An entry of the side column, with the pages that are listed below it.
+pub(super) struct Entry {
+    pub(super) link: Link,
+    pub(super) below: Vec<Link>,
+}
+
+/// A main page with the rarer pages that belong to it.
+struct Area {
+    main: Link,
+    /// Each page, with whether the realm uses its feature.
+    rarer: Vec<(Link, bool)>,
+}
+
+impl Area {
+    fn of(main: Link) -> Self {
+        Self { main, rarer: Vec::new() }
+    }
+
+    fn with(mut self, link: Link, is_used: bool) -> Self {
+        if link.is_allowed() {
+            self.rarer.push((link, is_used));
+        }
+        self
+    }
+
+    /// Whether every rarer page is listed. Without the main page, nothing else would lead to them.
+    fn is_open(&self) -> bool {
+        let is_current = self.main.is_current() || self.rarer.iter().any(|(link, _)| link.is_current());
+        is_current || !self.main.is_allowed()
+    }
+
+    fn into_entries(self) -> Vec<Entry> {
+        let is_open = self.is_open();
+        let listed = self.rarer.into_iter().filter(|(_, is_used)| is_open || *is_used).map(|(link, _)| link);
+
+        if self.main.is_allowed() {
+            vec![Entry { link: self.main, below: listed.collect() }]
+        } else {
+            listed.map(|link| Entry { link, below: Vec::new() }).collect()
+        }
+    }
+}
+
+fn areas(cx: &Context) -> [(&'static str, Vec<Area>); 5] {
+    let realm = &cx.realm;
+    let current = cx.path.split('/').next().unwrap_or_default();
+    let link = |text: &str, path: &str| cx.link(text, path).current(path.split('/').next() == Some(current));
+
+    let people = vec![
+        Area::of(link("Users", "users"))
+            .with(link("Help desk", "help-desk"), false)
+            .with(link("Permissions", "permissions").only_if(cx.core.admin_permissions_enabled(realm)), true)
+            .with(
+                link("Workflows", "workflows").only_if(cx.core.features().workflows),
+                !realm.workflows.is_empty(),
+            ),
+        Area::of(link("Groups", "groups")),
+        Area::of(link("Realm roles", "roles")),
+        Area::of(link("Organizations", "organizations").only_if(realm.organizations_enabled())),
+    ];
+    let sign_in = vec![
+        Area::of(link("Clients", "clients"))
+            .with(link("Client scopes", "client-scopes"), false)
+            .with(link("Test sign-in", "test-sign-in"), false)
+            .with(link("Token inspector", "inspector"), false),
+        Area::of(link("Authentication", "authentication"))
+            .with(link("Hooks", "hooks"), !realm.hooks.is_empty()),
+        Area::of(link("Identity providers", "identity-providers"))
+            .with(link("User federation", "user-federation"), federation::has_providers(realm))
+            .with(link("SCIM", "scim"), realm.is_scim_api_enabled()),
+    ];
+    let activity = vec![
+        Area::of(link("Sessions", "sessions")),
+        Area::of(link("Events", "events"))
+            .with(link("Refused sign-ins", "events/refusals").only_if(!cx.has(Permission::ViewEvents)), true)
+            .with(link("Webhooks", "webhooks"), !realm.webhooks.is_empty()),
+    ];
+    let settings = vec![
+        Area::of(link("Realm settings", "settings")),
+        Area::of(link("Cluster", "cluster")).with(link("Server info", "server"), false),
+    ];
+
+    [
+        ("", vec![Area::of(link("Home", "home"))]),
+        ("People", people),
+        ("Sign-in", sign_in),
+        ("Activity", activity),
+        ("Configure", settings),
+    ]
+}
+
+/// The pages that the administrator may open, and that the side column does not list now.
+pub(super) fn hidden_pages(cx: &Context) -> Vec<Link> {
+    let closed = areas(cx).into_iter().flat_map(|(_, areas)| areas).filter(|area| !area.is_open());
+    closed.flat_map(|area| area.rarer).filter(|(_, is_used)| !is_used).map(|(link, _)| link).collect()
+}
+
 impl Navigation {
     pub(super) fn of(cx: &Context) -> Self {
-        let area = cx.path.split('/').next().unwrap_or_default();
-        let link = |text: &str, path: &str| cx.link(text, path).current(path.split('/').next() == Some(area));
-        let principal = cx.principal();
-        let realm = &cx.realm;
-        let account = format!("{}/account/", cx.origin.issuer(&principal.realm.settings));
-        let mut groups = vec![
-            (
-                "",
-                vec![
-                    link("Home", "home"),
-                    link("Users", "users"),
-                    link("Groups", "groups"),
-                    link("Organizations", "organizations").only_if(realm.organizations_enabled()),
-                    link("Clients", "clients"),
-                    link("Client scopes", "client-scopes").count(realm.scopes.len()),
-                    link("Realm roles", "roles").count(realm.roles.count_of(None)),
-                    link("Permissions", "permissions").only_if(cx.core.admin_permissions_enabled(realm)),
-                    link("Help desk", "help-desk"),
-                    link("Workflows", "workflows").only_if(cx.core.features().workflows),
-                    link("Sessions", "sessions"),
-                    link("Events", "events"),
-                    link("Refused sign-ins", "events/refusals").only_if(!cx.has(Permission::ViewEvents)),
-                    link("Webhooks", "webhooks"),
-                ],
-            ),
-            (
-                "Sign-in",
-                vec![
-                    link("Authentication", "authentication"),
-                    link("Identity providers", "identity-providers"),
-                    link("User federation", "user-federation"),
-                    link("SCIM", "scim"),
-                    link("Hooks", "hooks"),
-                    link("Realm settings", "settings"),
-                ],
-            ),
-            ("Tools", vec![link("Token inspector", "inspector"), link("Test sign-in", "test-sign-in")]),
-            (
-                "Server",
-                vec![
-                    link("Cluster", "cluster"),
-                    link("Realms", "realms"),
-                    link("Server info", "server"),
-                    Link::to("My account", account).detail(&principal.user.user.username),
-                ],
-            ),
-        ];
-        for (_, links) in &mut groups {
-            links.retain(Link::is_allowed);
+        let mut groups = Vec::new();
+        for (heading, areas) in areas(cx) {
+            let entries: Vec<_> = areas.into_iter().flat_map(Area::into_entries).collect();
+            if !entries.is_empty() {
+                groups.push((heading, entries));
+            }
         }
-        groups.retain(|(_, links)| !links.is_empty());
-        let first = if cx.has(Permission::AnyAdmin) { "home" } else { "realms" };
+
+        let principal = cx.principal();
+        let account_url = format!("{}/account/", cx.origin.issuer(&principal.realm.settings));
+        let account = Link::to("My account", account_url).detail(&principal.user.user.username);
         let always = [
             Link::to("Guide", manual::url(&cx.origin, guides::guide_of(cx.route))),
             Link::to("Manual", manual::url(&cx.origin, "")),
             Link::to("Sign out", sign_out_url(cx)),
         ];
-        Self { base: cx.url(""), home: cx.url(first), groups, always }
+
+        let first = if cx.has(Permission::AnyAdmin) { "home" } else { "realms" };
+        Self { base: cx.url(""), home: cx.url(first), groups, account, always }
     }
 }
 

@@ -8,6 +8,7 @@ mod client_registration;
 mod client_scopes;
 mod clients;
 mod cluster;
+pub(super) mod confirmed;
 mod delivery_log;
 mod events;
 mod find;
@@ -51,6 +52,7 @@ pub(super) fn routes() -> Vec<Route> {
         client_scopes::routes(),
         clients::routes(),
         cluster::routes(),
+        confirmed::routes(),
         events::routes(),
         find::routes(),
         groups::routes(),
@@ -61,6 +63,7 @@ pub(super) fn routes() -> Vec<Route> {
         mappers::routes(),
         organizations::routes(),
         realms::routes(),
+        recommended::routes(),
         refusals::routes(),
         roles::routes(),
         scim::routes(),

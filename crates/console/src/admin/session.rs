@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use keyraft_core::{Core, Error, RealmView, auth::admission::AdmissionPath};
 pub(super) use keyraft_management::console_lockout::CONSOLE_CLIENT as CLIENT;
-use keyraft_model::{DurationMs, UnixMs};
+use keyraft_model::{DurationMs, HasSettings as _, UnixMs, realm_attribute::CONSOLE_FRESH_SIGN_IN};
 use keyraft_oidc::{Oidc, local_client};
 use keyraft_realm::admin_roles::Principal;
 use keyraft_web::{
@@ -15,9 +15,6 @@ use keyraft_web::{
     cookies::{Cookie, CookieLifetime, SameSite},
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-
-/// The time after a sign-in during which dangerous acts are allowed.
-const FRESH_FOR: DurationMs = DurationMs::from_secs(15 * 60);
 
 /// The cookie that holds a [`Ticket`].
 pub(super) const SESSION: Cookie = cookie("keyraft-console");
@@ -87,7 +84,20 @@ impl Session {
 
     /// Whether the user presented a credential recently enough for a dangerous act.
     pub(super) fn is_fresh(&self) -> bool {
-        self.ticket.authenticated.is_some_and(|at| self.now.since(at) <= FRESH_FOR)
+        self.fresh_for().0 > 0
+    }
+
+    /// The time for which the sign-in still allows dangerous acts.
+    pub(super) fn fresh_for(&self) -> DurationMs {
+        let Some(authenticated) = self.ticket.authenticated else { return DurationMs(0) };
+        let end = authenticated.plus(DurationMs::from_secs(self.fresh_period_seconds()));
+        DurationMs((end.0 - self.now.0).max(0))
+    }
+
+    /// The time after a sign-in during which dangerous acts are allowed. The administrator's own realm sets it, so that
+    /// the administrator of another realm cannot extend it for those of `master`.
+    pub(super) fn fresh_period_seconds(&self) -> i64 {
+        self.principal.realm.setting(CONSOLE_FRESH_SIGN_IN)
     }
 }
 

@@ -32,6 +32,9 @@ use crate::{
     services::webhooks::{self, AdminReceivers},
 };
 
+/// The detail of an admin event that names the address to which the set-up link of its author was sent.
+pub const SET_UP_LINK_DETAIL: &str = "setUpLink";
+
 /// The admin events of one operation. It is empty if the realm neither stores nor sends any, or if the actor
 /// causes none.
 #[derive(Debug, Default)]
@@ -131,6 +134,9 @@ impl Actor {
             details: token.into_iter().collect(),
             ..AdminEvent::default()
         };
+        if let Some(address) = self.set_up_link_address() {
+            event.details.insert(SET_UP_LINK_DETAIL.to_owned(), address.to_owned());
+        }
         if let Some((name, value)) = self.stage.lock().companion.as_deref().map(AuditCompanion::detail) {
             event.details.insert(name.to_owned(), value.to_owned());
         }

@@ -65,6 +65,9 @@ pub(crate) struct Apply {
     /// Enable the file's enabled users even if an administrator, SCIM, a workflow, an end date or a lockout disabled them.
     #[arg(long)]
     pub(crate) lift_blocks: bool,
+    /// Add the recommended settings that neither the file nor the realm has.
+    #[arg(long)]
+    pub(crate) recommended: bool,
     /// Wait up to this long for the server to start answering.
     #[arg(long, value_name = "SECONDS", default_value_t = 0)]
     pub(crate) wait: u32,

@@ -26,6 +26,7 @@ pub(super) fn run(options: &Apply) -> anyhow::Result<()> {
         prune: options.prune,
         send_secrets: options.send_secrets,
         lift_blocks: options.lift_blocks,
+        recommended: options.recommended,
         now: offline::now(),
     };
     runtime.block_on(Box::pin(apply_all(&mut server, realms, options)))

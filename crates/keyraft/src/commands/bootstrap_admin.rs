@@ -54,7 +54,8 @@ pub(super) fn run(verb: BootstrapCommand) -> anyhow::Result<()> {
     let database = offline::database_name(&config);
     super::runtime(&config)?.block_on(async {
         let (store, hasher) = offline::open(&config).await?;
-        if offline::ensure_master(&store, &hasher, &BootstrapAdmin::default()).await? {
+        let nobody = BootstrapAdmin { has_lockouts: true, ..BootstrapAdmin::default() };
+        if offline::ensure_master(&store, &hasher, &nobody).await? {
             print_warning(&format!(
                 "{database} had no realm, and was set up now. If the server has run before, give this command its settings."
             ));

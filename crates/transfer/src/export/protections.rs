@@ -23,7 +23,7 @@ const OWN_KEYS: &str = "keyraft.";
 const OWN_PROVIDERS: &str = "keyraft-";
 
 /// The starts of the keys whose loss admits nobody.
-const HARMLESS: [&str; 26] = [
+const HARMLESS: [&str; 27] = [
     "keyraft.api-keys.",
     client_attribute::IDENTITY_ASSERTIONS,
     keyraft_model::ScimToken::ATTRIBUTE_PREFIX,
@@ -32,6 +32,7 @@ const HARMLESS: [&str; 26] = [
     broker_config::TRUST_USERNAME.key,
     client_attribute::INITIATE_LOGIN_URI,
     key_config::PASSIVE_SINCE.key,
+    realm_attribute::CONSOLE_FRESH_SIGN_IN.key,
     realm_attribute::KEYCLOAK_RELEASE.key,
     realm_attribute::OFFER_PASSKEY.key,
     realm_attribute::OFFER_RECOVERY_CODES.key,

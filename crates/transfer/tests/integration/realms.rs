@@ -33,6 +33,7 @@ impl Fixture {
 
     async fn bootstrap(&self) {
         let first = BootstrapAdmin {
+            has_lockouts: false,
             username: "Admin".into(),
             password: Some(Secret::new("admin")),
             client_id: "temp-admin".into(),

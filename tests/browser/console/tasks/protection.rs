@@ -23,7 +23,7 @@ async fn new_realm_refuses_the_password_1() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let Some(mut task) = Task::start(&keyraft, "master").await? else { return Ok(()) };
     let realm = keyraft.realm_to_be("safe");
-    task.press("Realms").await?;
+    task.press("Realm: master").await?;
     task.press("Create realm").await?;
     task.fill("Name", realm.name()).await?;
     task.press("Create realm").await?;

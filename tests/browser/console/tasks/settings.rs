@@ -21,17 +21,17 @@ async fn uploaded_logo_is_shown_at_sign_in() -> Result<()> {
 
     task.press("Realm settings").await?;
     task.press("Branding").await?;
-    task.press("Upload an image").await?;
-    task.fill("Image", file).await?;
-    task.press("Upload image").await?;
-    task.choose("Logo", &format!("acme-logo.svg ({} bytes)", LOGO.len())).await?;
+    task.fill("Accent colour", "5b21b6").await?;
+    task.fill("Upload: Logo", file).await?;
+    task.see(&format!("acme-logo.svg ({} bytes)", LOGO.len())).await?;
     task.press("Save changes").await?;
+    assert_eq!(task.read("Accent colour").await?, "#5b21b6");
 
     task.browser.go(&shop.sign_in()).await?;
     assert_eq!(task.browser.run("return document.querySelector('.logo').naturalWidth").await?, 123);
     task.browser.sign_in(&alice).await?;
     task.signed_in(&shop, "alice").await?;
-    task.took(7, 1)
+    task.took(3, 2)
 }
 
 #[tokio::test]

@@ -31,6 +31,7 @@ pub(in crate::admin) struct Field {
     pub(super) dependency: Option<(String, Vec<String>)>,
     pub(super) derivation: Option<Derivation>,
     pub(super) picker: Option<Picker>,
+    pub(super) chooser: Option<Chooser>,
     /// The text that replaces `default` in the form of a new entity.
     pub(super) proposal: Option<String>,
     /// The stored value that an empty control stands for. `null` removes the key.
@@ -76,6 +77,15 @@ pub(super) enum Control {
     File,
     /// Text to copy, which is not submitted.
     Output,
+}
+
+/// A control beside a field, with which a script fills the field in. The field works without it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::admin) enum Chooser {
+    DateAndTime,
+    Colour,
+    /// Uploads a branding image, and selects it.
+    Image,
 }
 
 /// The way in which a value is stored.
@@ -146,6 +156,7 @@ impl Field {
             dependency: None,
             derivation: None,
             picker: None,
+            chooser: None,
             proposal: None,
             when_empty: None,
             is_required: false,
@@ -285,6 +296,10 @@ impl Field {
         Self { picker: matches!(self.control, Control::Text | Control::Lines).then_some(picker), ..self }
     }
 
+    pub(in crate::admin) fn chooser(self, chooser: Chooser) -> Self {
+        Self { chooser: Some(chooser), ..self }
+    }
+
     pub(in crate::admin) fn hint(self, hint: impl Into<String>) -> Self {
         Self { hint: hint.into(), ..self }
     }
@@ -355,12 +370,5 @@ impl Field {
     /// Keycloak's name of the field: the last part of its key.
     pub(in crate::admin) fn name(&self) -> String {
         super::value::unescape(self.key.rsplit('/').next().unwrap_or_default())
-    }
-
-    /// The words of [`Self::name`], between which a line may break.
-    pub(in crate::admin) fn name_words(&self) -> Vec<String> {
-        let characters: Vec<char> = self.name().chars().collect();
-        let is_boundary = |a: char, b: char| matches!(a, '.' | '_') || (a.is_lowercase() && b.is_uppercase());
-        characters.chunk_by(|a, b| !is_boundary(*a, *b)).map(|word| word.iter().collect()).collect()
     }
 }

@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 
 use super::{
     duration,
-    field::{Control, Encoding, Field},
+    field::{Chooser, Control, Encoding, Field},
 };
 
 /// The value at a field's key.
@@ -53,6 +53,19 @@ pub(super) fn unquote(text: &str) -> String {
         .unwrap_or_else(|| text.to_owned())
 }
 
+/// Writes a colour such as `#f90` or `ff9900` with a `#` and six digits. Any other text is left to the validation.
+fn whole_colour(text: &str) -> String {
+    let digits = text.strip_prefix('#').unwrap_or(text);
+    let is_hexadecimal = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+    match digits.len() {
+        3 if is_hexadecimal => {
+            std::iter::once('#').chain(digits.chars().flat_map(|digit| [digit, digit])).collect()
+        }
+        6 if is_hexadecimal => format!("#{digits}"),
+        _ => text.to_owned(),
+    }
+}
+
 impl Field {
     /// Removes the differences that a browser introduces, so that an untouched control is never seen as changed.
     pub(super) fn normalize(&self, text: &str) -> String {
@@ -60,6 +73,7 @@ impl Field {
         let lines = || text.lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>();
         match self.control {
             Control::Text if self.is_secret => text,
+            Control::Text if self.chooser == Some(Chooser::Colour) => whole_colour(text.trim()),
             Control::Text | Control::Integer => text.replace('\n', "").trim().to_owned(),
             Control::Duration => {
                 duration::parse(&text).map_or_else(|| text.trim().to_owned(), duration::format)

@@ -9,12 +9,13 @@ use keyraft_management::{
     revisions::{FieldChange, Revision},
 };
 use keyraft_model::secrets::{takes_vault, vault_key};
-use keyraft_web::{csrf, time};
+use keyraft_web::csrf;
 
 use super::{
     Form, Kind, api,
     draft::{Draft, Entry},
-    field::{Choice, Control, Field},
+    duration,
+    field::{Choice, Chooser, Control, Field},
     revision::{self, LastEdit},
     sections::{self, SectionView},
     value,
@@ -23,6 +24,7 @@ use crate::admin::{
     context::Context,
     error::Problem,
     history::author_name,
+    pages::confirmed,
     picker::Matches,
     ui::{Code, Component, Link, Notice, Text, count},
 };
@@ -86,6 +88,10 @@ pub(super) struct FormView {
     notice: Option<(&'static str, String)>,
     /// The URL at which the user signs in again.
     sign_in: Option<String>,
+    /// Whether submitting it needs a recent sign-in.
+    needs_fresh_sign_in: bool,
+    /// Whether the notice only concerns users without scripts.
+    is_notice_without_script: bool,
     /// Whether the form holds what the user typed, which leaving the page would lose.
     is_posted: bool,
     /// The lockout that saving would cause.
@@ -257,6 +263,16 @@ impl FieldView {
         ids.collect::<Vec<_>>().join(" ")
     }
 
+    /// Whether it has so many checkboxes that they get a search field.
+    fn is_long_list(&self) -> bool {
+        const LONGEST_PLAIN_LIST: usize = 20;
+        self.field.control == Control::Checkboxes && self.choices.len() > LONGEST_PLAIN_LIST
+    }
+
+    fn chooser(&self) -> Option<Chooser> {
+        if self.is_read_only { None } else { self.field.chooser }
+    }
+
     fn rows(&self) -> usize {
         (self.text.lines().count() + 1).clamp(3, 24)
     }
@@ -290,7 +306,7 @@ fn conflict_notice(cx: &Context, last: &LastEdit) -> String {
         || "Another change was saved while you were editing.".to_owned(),
         |edit| {
             let author = author_name(cx, &edit.author);
-            let time = time::readable(edit.time);
+            let time = cx.zone.at(edit.time).second();
             format!("{author} saved a change at {time}, while you were editing.")
         },
     );
@@ -299,7 +315,7 @@ fn conflict_notice(cx: &Context, last: &LastEdit) -> String {
 
 fn revert_notice(cx: &Context, revision: &Revision, draft: &Draft<'_>) -> String {
     let author = author_name(cx, &revision.author);
-    let time = time::minute(revision.time);
+    let time = cx.zone.at(revision.time).minute();
     let next =
         if draft.changes().next().is_some() { "Save to restore them." } else { "They are stored already." };
     let is_whole = revision.changes.iter().all(|change| change.texts.is_some());
@@ -312,6 +328,15 @@ fn is_stale(cx: &Context) -> bool {
     cx.route.needs_fresh_sign_in && !cx.session.is_fresh() && cx.may_submit()
 }
 
+/// The URL of a new sign-in. After a submission it opens in another tab, which must not show a second copy of the form.
+fn sign_in_url(cx: &Context) -> String {
+    if cx.posted.is_some() {
+        cx.fresh_sign_in_url(confirmed::PATH)
+    } else {
+        cx.fresh_sign_in_url(&cx.here_with(&[]))
+    }
+}
+
 fn notice(
     cx: &Context,
     draft: &Draft<'_>,
@@ -321,9 +346,10 @@ fn notice(
     if matches!(outcome, Outcome::Conflict) || draft.entries.iter().any(|entry| entry.is_conflict) {
         return Some(("notice error", conflict_notice(cx, last)));
     }
+    let period = duration::format(cx.session.fresh_period_seconds());
     let (class, sentence) = match outcome {
         Outcome::Shown if is_stale(cx) => {
-            ("notice warn", "Saving this needs a sign-in of the last 15 minutes.")
+            return Some(("notice warn", format!("Saving this needs a sign-in of the last {period}.")));
         }
         Outcome::Shown
         | Outcome::Preview
@@ -334,7 +360,8 @@ fn notice(
         Outcome::Review => ("notice warn", "Nothing is saved yet. Check what saving will change, then save."),
         Outcome::Unchanged => ("notice warn", "You have not changed anything."),
         Outcome::StaleSignIn => {
-            ("notice error", "This needs a sign-in of the last 15 minutes. Nothing was changed.")
+            let sentence = format!("This needs a sign-in of the last {period}. Nothing was changed.");
+            return Some(("notice error", sentence));
         }
         Outcome::Lockout(_) => ("notice error", "Nothing was saved, because this would lock everyone out."),
         Outcome::Failed(status, _) if status.is_server_error() => {
@@ -385,7 +412,9 @@ pub(super) fn render(
         reason: revision::reason(cx.posted.as_ref()).to_owned(),
         fingerprint: draft.fingerprint(),
         notice: notice(cx, draft, outcome, last),
-        sign_in: is_stale(cx).then(|| cx.fresh_sign_in_url(&cx.here_with(&[]))),
+        sign_in: is_stale(cx).then(|| sign_in_url(cx)),
+        needs_fresh_sign_in: cx.route.needs_fresh_sign_in,
+        is_notice_without_script: matches!(outcome, Outcome::Shown),
         is_posted: cx.posted.is_some(),
         lockout: if let Outcome::Lockout(lockout) = outcome { Some(lockout.clone()) } else { None },
         errors,

@@ -10,11 +10,12 @@ use keyraft_model::{AdminEvent, RealmId, UnixMs, UserId};
 use keyraft_web::time::rfc3339;
 
 use super::{names, paths};
-use crate::admin::prelude::*;
+use crate::admin::{prelude::*, zone::LocalTime};
 
 /// A revision or an admin event.
 pub(super) struct Entry {
     pub(super) time: UnixMs,
+    pub(super) local_time: LocalTime,
     pub(super) sentence: Text,
     /// The message and the reason of a revision.
     pub(super) notes: Vec<String>,
@@ -26,6 +27,7 @@ pub(super) struct Entry {
 impl Entry {
     pub(super) async fn of_revision(cx: &Context, revision: &Revision) -> Result<Self, Error> {
         let author = Text::strong(author_name(cx, &revision.author));
+        let local_time = cx.zone.at(revision.time);
         let mut meta = Text::from("Console");
         // Only admin events reveal an administrator's IP address in the admin API.
         if cx.has(Permission::ViewEvents) {
@@ -33,7 +35,14 @@ impl Entry {
         }
         if !paths::may_open(cx, &revision.form) {
             let sentence = author + " made a change on a page that your roles do not include.";
-            return Ok(Self { time: revision.time, sentence, notes: Vec::new(), changes: Vec::new(), meta });
+            return Ok(Self {
+                time: revision.time,
+                local_time,
+                sentence,
+                notes: Vec::new(),
+                changes: Vec::new(),
+                meta,
+            });
         }
         if revision.changes.iter().any(|change| change.texts.is_some())
             && paths::may_submit(cx, &revision.form)
@@ -46,6 +55,7 @@ impl Entry {
         let result = Some(revision.result.clone()).filter(|result| !result.is_empty());
         Ok(Self {
             time: revision.time,
+            local_time,
             sentence: author + " " + names::of_revision(cx, revision).await? + ".",
             notes: result.into_iter().chain(reason).collect(),
             changes: revision.changes.clone(),
@@ -59,6 +69,7 @@ impl Entry {
         let origin = if is_console || names::agent_of(event).is_some() { "Admin event" } else { "Admin API" };
         Ok(Self {
             time: event.time,
+            local_time: cx.zone.at(event.time),
             sentence: author + " " + names::of_event(cx, event).await? + ".",
             notes: Vec::new(),
             changes: cx.core.admin().changes_of_event(&cx.actor, &cx.realm, event).await?,
@@ -76,11 +87,11 @@ impl Entry {
     }
 
     pub(super) fn day(&self) -> String {
-        self.datetime().chars().take(10).collect()
+        self.local_time.date()
     }
 
     pub(super) fn clock(&self) -> String {
-        self.datetime().chars().skip(11).take(5).collect()
+        self.local_time.clock()
     }
 }
 

@@ -12,7 +12,7 @@ const MAX_ROLES: usize = 5;
 /// The length at which a recorded name is cut, in characters.
 const MAX_NAME: usize = 120;
 
-/// Names the SCIM token, workflow or end date that caused an admin event, if one did.
+/// Names the SCIM token, set-up link, workflow or end date that caused an admin event, if one did.
 pub(in crate::admin) fn agent_of(event: &AdminEvent) -> Option<Text> {
     let is_of_link = event
         .resource_path
@@ -26,6 +26,7 @@ pub(in crate::admin) fn agent_of(event: &AdminEvent) -> Option<Text> {
     }
     let agents = [
         (ScimToken::EVENT_DETAIL, "The SCIM token "),
+        (keyraft_core::identity::audit::SET_UP_LINK_DETAIL, "The holder of the set-up link for "),
         (keyraft_model::workflow::EVENT_DETAIL, "The workflow "),
     ];
     agents.into_iter().find_map(|(key, noun)| Some(Text::from(noun) + strong(event.details.get(key)?)))

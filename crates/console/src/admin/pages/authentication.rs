@@ -83,7 +83,7 @@ fn frame(cx: &Context, lede: impl Into<String>) -> Page {
             cx.link("Password policy", password_policy::PATH),
         ])
         .tab_group(
-            "More policies",
+            "Authenticator policies",
             [
                 cx.link("OTP policy", otp_policy::PATH),
                 cx.link("WebAuthn policy", webauthn_policy::TWO_FACTOR),

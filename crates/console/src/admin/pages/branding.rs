@@ -11,7 +11,11 @@ use keyraft_model::{
 };
 use keyraft_web::theme;
 
-use crate::admin::{form::attributes_of, prelude::*, ui::number};
+use crate::admin::{
+    form::{Chooser, attributes_of},
+    prelude::*,
+    ui::number,
+};
 
 const NAME_FIELD: &str = "name";
 
@@ -39,19 +43,21 @@ pub(super) fn fields(images: &[ImageInfo], unset: &str) -> Vec<(&'static str, Ve
             label,
             std::iter::once(Choice::new("", unset)).chain(images.iter().map(choice)),
         )
+        .chooser(Chooser::Image)
     };
     let choices = |named: &[(&str, &str)]| -> Vec<Choice> {
         std::iter::once(Choice::new("", unset))
             .chain(named.iter().map(|named| Choice::new(named.0, named.1)))
             .collect()
     };
+    let colour = |name: &str, label: &str| Field::text(key(name), label).chooser(Chooser::Colour);
     let colors = vec![
-        Field::text(key(ACCENT.light), "Accent colour")
+        colour(ACCENT.light, "Accent colour")
             .hint("The main button, such as #0a5a6e. Links get the nearest colour that can be read."),
-        Field::text(key(ACCENT.dark), "Accent colour, dark scheme")
+        colour(ACCENT.dark, "Accent colour, dark scheme")
             .hint("If it is empty, it is derived from the accent colour."),
-        Field::text(key(PAPER.light), "Page colour").hint("The page behind the card, such as #f3f5f6."),
-        Field::text(key(PAPER.dark), "Page colour, dark scheme").hint("A dark colour, such as #0c1215."),
+        colour(PAPER.light, "Page colour").hint("The page behind the card, such as #f3f5f6."),
+        colour(PAPER.dark, "Page colour, dark scheme").hint("A dark colour, such as #0c1215."),
         Field::integer(key(RADIUS), "Corner radius").hint("From 0 to 16 pixels. The built-in radius is 8."),
         Field::select(
             key(SCHEME),
@@ -65,7 +71,7 @@ pub(super) fn fields(images: &[ImageInfo], unset: &str) -> Vec<(&'static str, Ve
             .hint("With a side picture, the background image fills half of a wide screen."),
     ];
     let images = vec![
-        image(LOGO.light, "Logo").hint("It is shown 40 pixels high. Upload an image to choose it here."),
+        image(LOGO.light, "Logo").hint("It is shown 40 pixels high."),
         image(LOGO.dark, "Logo, dark scheme").hint("Without one, the logo stands on a white plate there."),
         image(BACKGROUND.light, "Background image")
             .hint("It fills the page behind the sign-in card, or is the side picture."),
@@ -106,7 +112,13 @@ pub(super) async fn upload(cx: &Context, page: Page, back: &str) -> Result<Reply
         let typed = submission.text(NAME_FIELD);
         let name = if typed.is_empty() { submission.file_name("file") } else { typed };
         let image = cx.core.admin().upload_branding_image(&cx.actor, &cx.realm, name, &file).await?;
-        Ok(cx.done(back, format!("{} is uploaded. Choose it under Images.", image.name)))
+        // The script that uploads from within the form finds the new option by this parameter.
+        let back = if cx.query.has("chooser") {
+            back.to_owned() + &path!("?uploaded={}", image.id)
+        } else {
+            back.to_owned()
+        };
+        Ok(cx.done(&back, format!("{} is uploaded. Choose it under Images.", image.name)))
     })
     .await
 }

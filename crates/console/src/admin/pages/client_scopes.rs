@@ -117,7 +117,10 @@ async fn list(cx: Context) -> Result<Page, Error> {
     };
     let mut scopes: Vec<_> = realm.scopes.values().filter(is_match).collect();
     scopes.sort_by_key(|scope| text::lower(&scope.name));
-    let (scopes, pager) = Paging::of(&cx).slice(&cx, scopes);
+    let is_filtered = cx.search().is_some() || cx.query.filled("assigned").is_some();
+    let (built_in, own): (Vec<_>, Vec<_>) =
+        scopes.into_iter().partition(|scope| !is_filtered && is_built_in(scope));
+    let (own, pager) = Paging::of(&cx).slice(&cx, own);
     let row = |scope: &ClientScope| {
         let note = match protocol(scope) {
             OPENID_CONNECT => None,
@@ -131,17 +134,37 @@ async fn list(cx: Context) -> Result<Page, Error> {
             .cell(scope.protocol_mappers.len().to_string())
             .action(change.about(&scope.name).dialog())
     };
-    let columns = [
-        Column::new("Name"),
-        Column::new("For new clients"),
-        Column::tertiary("Description"),
-        Column::number("Mappers"),
-    ];
+    let columns = || {
+        [
+            Column::new("Name"),
+            Column::new("For new clients"),
+            Column::tertiary("Description"),
+            Column::number("Mappers"),
+        ]
+    };
     let facets = [("", "All")].into_iter().chain(ASSIGNMENTS.map(|(_, value, label)| (value, label)));
+
+    let mut table = Table::new("Client scopes", columns()).rows(own.into_iter().map(row)).pager(pager);
+    let mut fold = None;
+    if !built_in.is_empty() {
+        table = table.empty("There are only built-in client scopes here.");
+        let title = count(built_in.len(), "built-in client scope", "built-in client scopes");
+        fold = Some(Folded::new(
+            title,
+            Table::new("Built-in client scopes", columns()).rows(built_in.into_iter().map(row)),
+        ));
+    }
     Ok(Page::new("Client scopes", lede)
         .action(create.primary())
         .with(Filters::new(&cx).search("Name or description").facets("assigned", facets))
-        .with(Table::new("Client scopes", columns).rows(scopes.into_iter().map(row)).pager(pager)))
+        .with(table)
+        .with_all(fold))
+}
+
+/// Whether a client scope has the name of one that every new realm has.
+fn is_built_in(scope: &ClientScope) -> bool {
+    scope.name == keyraft_realm::admin_protections::SCOPE
+        || keyraft_transfer::realm_defaults::client_scopes().any(|built_in| built_in["name"] == scope.name)
 }
 
 fn page(cx: &Context, title: &str, lede: impl Into<String>) -> Page {

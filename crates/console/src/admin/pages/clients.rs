@@ -143,6 +143,7 @@ pub(super) async fn frame(cx: &Context, view: &ClientView) -> Result<Page, Error
     let scopes = client.default_client_scopes.len() + client.optional_client_scopes.len();
     let notice = is_management.then_some("This client holds admin roles, so it is read-only.");
     let signs_in = is_oidc && client.standard_flow_enabled && !client.bearer_only;
+    let has_authorization = authorization::has_tab(cx, client, is_management);
     let credentials = link("Credentials", "/credentials");
     let keys = link("Keys", "/keys");
     let (usual, rare) = if is_oidc { (credentials, keys) } else { (keys, credentials) };
@@ -154,34 +155,36 @@ pub(super) async fn frame(cx: &Context, view: &ClientView) -> Result<Page, Error
         .action(tool("Example response", "inspector").only_if(client.is_saml()))
         .action(cx.link("Examine a message", "inspector/saml").button().only_if(client.is_saml()))
         .action(link("Delete…", "/delete").button().dialog().only_if(is_deletable))
-        .tabs([
-            link("Settings", ""),
-            link("Setup", "/setup").only_if(!is_management),
-            usual,
-            link("Roles", "/roles").count(cx.realm.roles.count_of(Some(&client.id))),
-            link("Client scopes", "/client-scopes").count(scopes),
-            link("Mappers", "/mappers").count(client.protocol_mappers.len()),
-            link("Sessions", "/sessions"),
-        ])
         .tab_group(
-            "More",
+            "Settings",
             [
-                link("Advanced", "/advanced"),
-                link("Agents", "/agents").only_if(is_oidc && !is_management),
+                link("General", ""),
                 link("Branding", "/branding").only_if(!is_management),
-                rare,
-                link("Provisioning", "/provisioning").only_if(!is_management),
-                link("Scope", "/scope"),
-                link("Service account", "/service-account").only_if(client.service_accounts_enabled),
-                link("Authorization", "/authorization").only_if(authorization::has_tab(
-                    cx,
-                    client,
-                    is_management,
-                )),
-                management::tab(cx, &client_path(client, "")),
-                link("History", "/history"),
+                link("Advanced", "/advanced"),
             ],
         )
+        .tabs([link("Setup", "/setup").only_if(!is_management)])
+        .tab_group(usual.text().to_owned(), [usual, rare])
+        .tab_group(
+            "Roles and access",
+            [
+                link("Roles", "/roles").count(cx.realm.roles.count_of(Some(&client.id))),
+                link("Service account", "/service-account").only_if(client.service_accounts_enabled),
+                link("Authorization", "/authorization").only_if(has_authorization),
+                management::tab(cx, &client_path(client, "")),
+                link("Agents", "/agents").only_if(is_oidc && !is_management),
+                link("Provisioning", "/provisioning").only_if(!is_management),
+            ],
+        )
+        .tab_group(
+            "Scopes and mappers",
+            [
+                link("Client scopes", "/client-scopes").count(scopes),
+                link("Mappers", "/mappers").count(client.protocol_mappers.len()),
+                link("Scope", "/scope"),
+            ],
+        )
+        .tabs([link("Sessions", "/sessions"), link("History", "/history")])
         .with_all(notice.map(Notice::warning)))
 }
 
@@ -225,18 +228,35 @@ async fn list(cx: Context) -> Result<Page, Error> {
             .cell(client.description.as_deref())
             .cell(Text::id(&client.id))
     };
-    let columns = [
-        Column::new("Client ID"),
-        Column::secondary("Type"),
-        Column::new("State"),
-        Column::tertiary("Description"),
-        Column::tertiary("Id"),
-    ];
-    // A realm always has its built-in clients, so only a search can leave the list empty.
+    let columns = || {
+        [
+            Column::new("Client ID"),
+            Column::secondary("Type"),
+            Column::new("State"),
+            Column::tertiary("Description"),
+            Column::tertiary("Id"),
+        ]
+    };
+    let is_folded = |visible: &&VisibleClient| {
+        cx.search().is_none() && (visible.is_management || is_built_in(&visible.client.client_id))
+    };
+    let (built_in, own): (Vec<_>, Vec<_>) = clients.iter().partition(is_folded);
+
+    let mut table = Table::new("Clients", columns()).rows(own.into_iter().map(row)).pager(pager);
+    let mut fold = None;
+    if !built_in.is_empty() {
+        table = table.empty("There are only built-in clients here.");
+        let title = count(built_in.len(), "built-in client", "built-in clients");
+        fold = Some(Folded::new(
+            title,
+            Table::new("Built-in clients", columns()).rows(built_in.into_iter().map(row)),
+        ));
+    }
     Ok(page
         .action(cx.link("Add a client", "clients/new").primary())
         .with(Filters::new(&cx).search("Client ID"))
-        .with(Table::new("Clients", columns).rows(clients.iter().map(row)).pager(pager)))
+        .with(table)
+        .with_all(fold))
 }
 
 async fn delete(cx: Context) -> Result<Reply, Error> {

@@ -1,5 +1,7 @@
 //! The state of the Raft cluster.
 
+use std::collections::BTreeMap;
+
 use askama::Template;
 use keyraft_cluster::{Node, RaftRole, Status};
 use keyraft_core::identity::actor::Actor;
@@ -27,6 +29,18 @@ struct Quorum {
     voters: Vec<Node>,
 }
 
+/// An amount as a share of its limit.
+#[derive(Template)]
+#[template(
+    source = r#"<label class="meter">{{ sentence }}<meter value="{{ used }}" max="{{ limit }}"></meter></label>"#,
+    ext = "html"
+)]
+struct Meter {
+    used: u64,
+    limit: u64,
+    sentence: String,
+}
+
 async fn show(cx: Context) -> Result<Page, Error> {
     let master = &cx.principal().realm;
     let status = cx.core.admin().cluster_status(&cx.actor_in(master).await?, master).await?;
@@ -35,8 +49,8 @@ async fn show(cx: Context) -> Result<Page, Error> {
         None => Page::new("Cluster", "This node is alone. You can lose 0.")
             .detail("To survive the loss of a node, run three with PostgreSQL or CockroachDB."),
     };
-    let page = page.with(Columns::halves().first(maps(&cx)).second(this_node(&cx)));
-    let page = page.with_all(status.as_ref().map(commands));
+    let page = page.with(Columns::halves().first(memory(&cx)).second(this_node(&cx)));
+    let page = page.with_all(status.as_ref().map(commands)).with(maps(&cx));
     Ok(if cx.query.has("paused") {
         page.action(cx.link("Resume updates", "cluster").button())
     } else {
@@ -49,21 +63,36 @@ fn with_members(page: Page, status: &Status) -> Page {
     let warning = (status.can_lose == 0 && voters.iter().any(|node| !node.healthy)).then(|| {
         Notice::warning("Do not restart another node until every voter is back. Sign-in would stop.")
     });
-    let columns = [
-        Column::new("Node"),
-        Column::new("State"),
-        Column::number("Entries behind"),
-        Column::secondary("Clock offset"),
-        Column::tertiary("Supports version"),
-    ];
+    let columns = || {
+        [
+            Column::new("Node"),
+            Column::new("State"),
+            Column::number("Entries behind"),
+            Column::secondary("Clock offset"),
+            Column::tertiary("Supports version"),
+        ]
+    };
     let detail = format!(
         "Cluster {}, epoch {}, term {}, cluster version {}.",
         status.cluster, status.epoch, status.term, status.cluster_version
     );
-    page.detail(detail)
-        .with_all(warning)
-        .with(Quorum { voters })
-        .with(Table::new("Nodes of the cluster", columns).rows(status.nodes.iter().map(row)))
+    let mut page = page.detail(detail).with_all(warning).with(Quorum { voters });
+
+    let mut zones: BTreeMap<Option<&str>, Vec<&Node>> = BTreeMap::new();
+    for node in &status.nodes {
+        zones.entry(node.zone.as_deref()).or_default().push(node);
+    }
+    let has_zones = zones.keys().any(Option::is_some);
+    for (zone, nodes) in zones {
+        let title = match zone {
+            Some(zone) => format!("Nodes in the zone {zone}"),
+            None if has_zones => "Nodes without a zone".to_owned(),
+            None => "Nodes of the cluster".to_owned(),
+        };
+        let table = Table::new(&title, columns()).rows(nodes.into_iter().map(row));
+        page = page.with(Section::new(title).with(table));
+    }
+    page
 }
 
 fn row(node: &Node) -> Row {
@@ -77,25 +106,39 @@ fn row(node: &Node) -> Row {
         (problem, true) => Text::state(State::Care, role) + problem.as_ref().map(Text::meta),
         (problem, false) => Text::state(State::Failed, "Not healthy") + problem.as_ref().map(Text::meta),
     };
-    let place = match &node.zone {
-        Some(zone) => format!("{}, zone {zone}", node.address),
-        None => node.address.clone(),
-    };
-    Row::new(Text::from(&node.name) + Text::meta(&place))
+    Row::new(Text::from(&node.name) + Text::meta(&node.address))
         .cell(state)
         .cell(node.lag.map(number))
         .cell(node.clock_offset_ms.map(|offset| format!("{} ms", number(offset))))
         .cell(node.supports.map(number))
 }
 
-fn maps(cx: &Context) -> Section {
+/// The memory of the sessions and the other replicated state, against its limit.
+fn memory(cx: &Context) -> Section {
+    let health = cx.core.cluster.health();
+    let mebibytes = |bytes: u64| number(bytes.div_ceil(1 << 20));
+    let sentence = match health.limit {
+        0 => format!("{} MiB are in use.", mebibytes(health.bytes)),
+        limit => format!("{} of {} MiB are in use.", mebibytes(health.bytes), mebibytes(limit)),
+    };
+
+    let section =
+        Section::new("Memory for sessions").with(Meter { used: health.bytes, limit: health.limit, sentence });
+    if health.is_full {
+        return section
+            .with(Notice::error("New sessions are refused. Raise the setting cluster.max_state_mib."));
+    }
+    section
+}
+
+fn maps(cx: &Context) -> Folded {
     let rows = cx.core.cluster.map_usage().into_iter().map(|map| {
         Row::new(Text::code(map.name))
             .cell(number(map.entries))
             .cell(number(map.bytes.div_ceil(1024)) + " KiB")
     });
     let columns = [Column::new("Map"), Column::number("Entries"), Column::number("Memory")];
-    Section::new("Replicated maps").with(Table::new("Replicated maps", columns).rows(rows))
+    Folded::new("Replicated maps", Table::new("Replicated maps", columns).rows(rows))
 }
 
 fn this_node(cx: &Context) -> Section {
@@ -111,7 +154,7 @@ fn this_node(cx: &Context) -> Section {
         .with("Last log entry", number(metrics.last_log))
         .with("Applied", number(metrics.applied))
         .with("In the snapshot", number(metrics.snapshot))
-        .with("Checked", keyraft_web::time::readable(cx.now()));
+        .with("Checked", cx.zone.at(cx.now()).second());
     Section::new("The node that answered").with(facts)
 }
 

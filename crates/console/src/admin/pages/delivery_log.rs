@@ -4,7 +4,6 @@ use keyraft_management::{
     AdministrationExt as _,
     webhooks::{DeliveryAttempt, MessageState, Outbox, WebhookMessage},
 };
-use keyraft_web::time;
 
 use super::{clients::provisioning, webhooks};
 use crate::admin::prelude::*;
@@ -90,7 +89,7 @@ fn row(cx: &Context, log: &Log, message: &WebhookMessage) -> Row {
         .cell(state_of(log, message))
         .cell(Text::time(message.time))
         .cell(current_attempt(log, message).map(result_of))
-        .action(resend.about(&format!("the message of {}", time::readable(message.time))))
+        .action(resend.about(&format!("the message of {}", cx.zone.at(message.time).second())))
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
@@ -142,7 +141,7 @@ async fn show(cx: Context) -> Result<Page, Error> {
     let attempts = Table::new("List of attempts", columns).rows(attempts).empty("It has not been sent yet.");
     let payload: Value = serde_json::from_str(&message.payload).unwrap_or_default();
     Ok(log
-        .page(&cx, "Message", format!("{} at {}.", message.kind, time::readable(message.time)))
+        .page(&cx, "Message", format!("{} at {}.", message.kind, cx.zone.at(message.time).second()))
         .crumb(cx.link("Messages", &log.list()))
         .action(cx.link("Resend…", &format!("{}/resend", log.path_of(&message))).button().dialog())
         .with(facts)

@@ -8,7 +8,6 @@ pub(super) mod usage;
 use keyraft_core::services::events::{StoredEvent, represent};
 use keyraft_management::{AdministrationExt as _, events::activity::MAX_COUNTED};
 use keyraft_model::{AdminEvent, EntityKind, EventType, UnixMs};
-use keyraft_web::time;
 
 use super::refusals::{self, causes};
 use crate::admin::{csv, history::Changes, prelude::*, ui::number};
@@ -108,7 +107,8 @@ fn frame(cx: &Context, log: Log, lede: String, filters: Filters) -> Page {
         return page.with(filters);
     }
     let refresh = cx.link("Refresh", &cx.here_with(&[]));
-    page.refresh(LIVE_INTERVAL).detail(Text::from(format!("As of {}. ", time::readable(cx.now()))) + refresh)
+    page.refresh(LIVE_INTERVAL)
+        .detail(Text::from(format!("As of {}. ", cx.zone.at(cx.now()).second())) + refresh)
 }
 
 /// The offset and size of the requested page. Every skipped event is read, so the offset is limited.
@@ -128,7 +128,7 @@ fn row(cx: &Context, log: Log, id: &str, at: UnixMs, sentence: Text, ip: &str) -
     Row::new(sentence)
         .cell(Text::time(at))
         .cell(ip)
-        .action(details.about(&format!("of the event at {}", time::readable(at))))
+        .action(details.about(&format!("of the event at {}", cx.zone.at(at).second())))
 }
 
 async fn user_lede(cx: &Context) -> Result<String, Error> {
@@ -219,12 +219,15 @@ async fn user_event(cx: Context) -> Result<Page, Error> {
         None => None,
     };
     let facts = event.details.iter().fold(facts, |facts, (name, value)| facts.with(name, value));
-    Ok(Page::new("User event", format!("{} at {}.", types::label(&event.kind), time::readable(event.time)))
-        .crumb(cx.link("Events", "events"))
-        .with(Paragraph::new(sentence))
-        .with_all(cause)
-        .with(facts)
-        .with(Section::new("As JSON").with(Code::json("the event", &represent(&stored)))))
+    Ok(Page::new(
+        "User event",
+        format!("{} at {}.", types::label(&event.kind), cx.zone.at(event.time).second()),
+    )
+    .crumb(cx.link("Events", "events"))
+    .with(Paragraph::new(sentence))
+    .with_all(cause)
+    .with(facts)
+    .with(Section::new("As JSON").with(Code::json("the event", &represent(&stored)))))
 }
 
 async fn admin_event(cx: Context) -> Result<Page, Error> {
@@ -247,7 +250,8 @@ async fn admin_event(cx: Context) -> Result<Page, Error> {
     });
     let changes = cx.core.admin().changes_of_event(&cx.actor, &cx.realm, &event).await?;
     let changes = (!changes.is_empty()).then(|| Section::new("Before and after").with(Changes { changes }));
-    let lede = format!("{} {} at {}.", event.operation_type, event.resource_type, time::readable(event.time));
+    let lede =
+        format!("{} {} at {}.", event.operation_type, event.resource_type, cx.zone.at(event.time).second());
     Ok(Page::new("Admin event", lede)
         .crumb(cx.link("Admin events", "events/admin"))
         .with(Paragraph::new(sentence))
@@ -261,7 +265,7 @@ fn user_csv(events: &[StoredEvent]) -> String {
     let header = ["id", "time", "type", "userId", "clientId", "sessionId", "ipAddress", "error", "details"];
     let line = |StoredEvent { id, event }: &StoredEvent| {
         let optional = [&event.user_id, &event.client_id, &event.session_id, &event.ip_address, &event.error];
-        let time = time::rfc3339(event.time);
+        let time = keyraft_web::time::rfc3339(event.time);
         let details = json!(event.details).to_string();
         let optional = optional.map(|text| text.as_deref().unwrap_or_default());
         csv::line([id.as_str(), &time, &event.kind].into_iter().chain(optional).chain([details.as_str()]))
@@ -276,7 +280,7 @@ fn admin_csv(events: &[AdminEvent]) -> String {
         let by = &event.auth_details;
         csv::line([
             event.id.as_str(),
-            &time::rfc3339(event.time),
+            &keyraft_web::time::rfc3339(event.time),
             &event.operation_type,
             &event.resource_type,
             event.resource_path.as_deref().unwrap_or_default(),

@@ -2,7 +2,8 @@
 
 mod activity;
 mod attention;
-mod checklist;
+mod factor_gaps;
+mod next_step;
 mod unknown_settings;
 mod unusable;
 
@@ -10,7 +11,7 @@ use keyraft_cluster::session::SessionKind;
 use keyraft_management::{AdministrationExt as _, events::AdminFilter};
 
 use super::{events::Names, organizations, sessions};
-use crate::admin::{history, prelude::*};
+use crate::admin::{history, navigation, prelude::*};
 
 pub(super) use self::attention::Finding;
 
@@ -34,18 +35,29 @@ async fn show(cx: Context) -> Result<Page, Error> {
         found => count(found, "thing needs", "things need") + " attention.",
     };
     let active = online.map(|online| sessions::counted(online, "session is", "sessions are") + " active. ");
-    let checklist = checklist::section(&cx, online.is_some_and(|online| online.count > 0)).await?;
-    let page = Page::new(cx.realm.title(), active.unwrap_or_default() + &needs)
-        .action(cx.link("Add a client", "clients/new").primary().only_if(checklist.is_none()))
-        .with_all(checklist)
+    let next_step = next_step::section(&cx, online.is_some_and(|online| online.count > 0)).await?;
+    let page = Page::new(&cx.realm.name, active.unwrap_or_default() + &needs)
+        .crumb(cx.link("Realms", "realms"))
+        .action(cx.link("Add a client", "clients/new").primary().only_if(next_step.is_none()))
+        .with_all(next_step)
         .with_all(attention::section(&cx, findings));
     let activity = activity::load(&cx).await?;
     let clients = activity::busiest_clients(&cx, activity.as_ref(), online).await?;
     let page = page.with_all(activity::section(&cx, activity.as_ref()));
-    Ok(match (latest_changes(&cx).await?, clients) {
+    let page = match (latest_changes(&cx).await?, clients) {
         (changes, Some(clients)) => page.with(Columns::halves().first(changes).second(clients)),
         (changes, None) => page.with(changes),
-    })
+    };
+    Ok(page.with_all(further_pages(&cx)))
+}
+
+/// Links to the pages that the side column shows only within their area.
+fn further_pages(cx: &Context) -> Option<Section> {
+    let links = navigation::hidden_pages(cx);
+    if links.is_empty() {
+        return None;
+    }
+    Some(Section::new("Also in this console").with(Paragraph::new(Text::join(links, " · "))))
 }
 
 /// The latest admin events or, without them, the latest changes that were made in the console.

@@ -5,16 +5,23 @@ mod lifecycle;
 mod report;
 mod transfer;
 
-use keyraft_management::{AdministrationExt as _, lists::RealmSummary, realms::RealmDocument};
+use keyraft_management::{
+    AdministrationExt as _,
+    lists::RealmSummary,
+    realms::RealmDocument,
+    recommended::{self, Recommendation},
+};
 use keyraft_model::{Conflict, Realm, text};
 use keyraft_realm::admin_roles::MASTER;
 use keyraft_transfer::Transfer;
 use keyraft_web::body::BodyLimit;
 
-use super::recommended;
 use crate::admin::prelude::*;
 
 pub(super) use self::json_file::read_upload;
+
+/// The key of the switch for the recommended settings. It is not part of the representation.
+const RECOMMENDED: &str = "recommended";
 
 /// Returns the limit of an import's form: the admin API's limit for the file, and room for the other fields.
 pub(super) const fn import_form(file: BodyLimit) -> BodyLimit {
@@ -103,6 +110,19 @@ fn at_name(error: Error) -> Error {
     }
 }
 
+/// Replaces the switch in the body of "Create realm" by the recommended settings, if it is on.
+fn with_recommended(mut body: Value) -> Value {
+    if take(&mut body, RECOMMENDED) != Some(json!(true)) {
+        return body;
+    }
+
+    let patch = recommended::patch(&body, &Recommendation::ALL);
+    if let Some(realm) = body.as_object_mut() {
+        recommended::fill_in(realm, patch);
+    }
+    body
+}
+
 async fn create(cx: Context) -> Result<Reply, Error> {
     let page = Page::new("Create realm", "A realm is a separate set of users, clients and keys.")
         .crumb(cx.link("Realms", "realms"));
@@ -112,9 +132,12 @@ async fn create(cx: Context) -> Result<Reply, Error> {
             name_field(),
             Field::text("displayName", "Display name").hint("Optional. Users see it when they sign in."),
         ])
-        .heading("Recommended settings")
-        .fields(recommended::fields())
-        .map_body(|body| Ok(recommended::apply(body)))
+        .field(
+            Field::toggle(RECOMMENDED, "Use the recommended settings")
+                .hint("Password rules, lockouts, protected administration, stored events and more. You can change each later.")
+                .default("true"),
+        )
+        .map_body(|body| Ok(with_recommended(body)))
         .cancel(cx.link("Cancel", "realms"));
     form.serve(&cx, page, async |submission| {
         let document = RealmDocument(submission.input()?);

@@ -338,7 +338,7 @@ async fn assign(cx: &Context, page: Page, holder: Holder) -> Result<Reply, Error
     let field = Field::checkboxes(ROLES_FIELD, "Roles to assign", offered.iter().map(choice)).required();
     let form = Form::action("Assign roles")
         .field(field.hint(hint.unwrap_or_default()))
-        .fields(holder.user_id().map(|_| end_dates::field("Until")))
+        .fields(holder.user_id().map(|_| end_dates::field(cx, "Until")))
         .api_calls(|body| match holder.user_id().zip(end_dates::chosen(cx, body).ok().flatten()) {
             Some((user, until)) => {
                 let call = |role: &Role| {

@@ -2,7 +2,7 @@
 //!
 //! A form sends only its changes, as a JSON Merge Patch: `PUT` would reset the attributes that it omits.
 
-pub(super) mod admin_protections;
+mod admin_protections;
 mod branding;
 mod email;
 mod events;
@@ -94,34 +94,46 @@ pub(super) fn frame(cx: &Context, lede: impl Into<String>) -> Page {
     let area = cx.path.split('/').take(2).collect::<Vec<_>>().join("/");
     let tab = |text: &str, path: &str| cx.link(text, path).current(path == area);
     Page::new("Realm settings", lede)
-        .tabs([
-            tab("General", "settings"),
-            tab("Login", "settings/login"),
-            tab("Branding", branding::PAGE),
-            tab("Email", "settings/email"),
-            tab("Tokens", "settings/tokens"),
-            tab("Sessions", "settings/sessions"),
-            tab("Keys", "settings/keys"),
-            tab("Security defenses", "settings/security"),
-        ])
         .tab_group(
-            "More",
+            "General",
             [
-                tab("Admin protections", admin_protections::PAGE),
-                tab("Organizations", organizations::PAGE),
+                tab("General", "settings"),
                 tab("User profile", "settings/user-profile"),
-                tab("Localization", "settings/localization"),
-                tab("Events", "settings/events"),
+                tab("Organizations", organizations::PAGE),
+            ],
+        )
+        .tabs([tab("Login", "settings/login")])
+        .tab_group(
+            "Branding",
+            [tab("Branding", branding::PAGE), tab("Localization", "settings/localization")],
+        )
+        .tabs([tab("Email", "settings/email")])
+        .tab_group(
+            "Sessions and tokens",
+            [
+                tab("Sessions", "settings/sessions"),
+                tab("Tokens", "settings/tokens"),
+                tab("Keys", "settings/keys"),
+            ],
+        )
+        .tab_group(
+            "Security",
+            [
+                tab("Security defenses", "settings/security"),
+                tab("Admin protections", admin_protections::PAGE),
                 tab("Client policies", "settings/client-policies"),
                 tab("Client registration", "settings/client-registration"),
-                tab("History", "settings/history"),
             ],
+        )
+        .tab_group(
+            "Events and history",
+            [tab("Events", "settings/events"), tab("History", "settings/history")],
         )
         .named_after_tab(cx.link("Realm settings", "settings"))
 }
 
 /// The stored settings, with their secrets masked.
-fn stored(cx: &Context) -> Value {
+pub(super) fn stored(cx: &Context) -> Value {
     let mut realm = cx.realm.without_identity_providers();
     realm.extra.shift_remove(Realm::LOCALIZATION_TEXTS);
     realm.visit_secrets(&mut |_, secret| mask(secret));

@@ -2,6 +2,7 @@
 //!
 //! A user's sessions and organizations are with the pages of those areas, which use [`frame`].
 
+pub(super) mod administrator;
 mod bulk;
 mod consents;
 mod credentials;
@@ -51,6 +52,7 @@ pub(super) fn routes() -> Vec<Route> {
         bulk::routes(),
         removed::routes(),
         details::routes(),
+        administrator::routes(),
         offboarding::routes(),
         credentials::routes(),
         emails::routes(),
@@ -98,25 +100,27 @@ pub(super) async fn frame(cx: &Context, record: &UserRecord) -> Result<Page, Err
         .action(link("Disable…", "disable").button().dialog().only_if(is_manageable && user.enabled))
         .action(link("Delete…", "delete").button().dialog().only_if(is_manageable))
         .with_all(offboarding::notice(cx, user));
-    let usual = [
-        cx.link("Overview", &base),
-        link("Credentials", "credentials"),
-        link("Roles", "roles"),
-        link("Groups", "groups").count(groups::of_user(cx, record).count()),
-        link("Organizations", "organizations").only_if(cx.realm.organizations_enabled()),
-        link("Sessions", "sessions"),
-        link("Consents", "consents"),
-    ];
-    let further = [
-        link("Identity provider links", "identity-provider-links"),
-        link("History", "history"),
-        cx.link("Events", &path!("events?user={}", user.id)),
-    ];
-    if record.agent_access.is_empty() && !cx.path.ends_with("/agent-access") {
-        return Ok(page.tabs(usual.into_iter().chain(further)));
-    }
-    // One row has no room for a further tab.
-    Ok(page.tabs(usual.into_iter().chain([link("API keys", "agent-access")])).tab_group("More", further))
+    let has_agent_access = !record.agent_access.is_empty() || cx.path.ends_with("/agent-access");
+    Ok(page
+        .tabs([cx.link("Overview", &base)])
+        .tab_group(
+            "Credentials",
+            [
+                link("Credentials", "credentials"),
+                link("Identity provider links", "identity-provider-links"),
+                link("API keys", "agent-access").only_if(has_agent_access),
+            ],
+        )
+        .tabs([
+            link("Roles", "roles"),
+            link("Groups", "groups").count(groups::of_user(cx, record).count()),
+            link("Organizations", "organizations").only_if(cx.realm.organizations_enabled()),
+        ])
+        .tab_group("Sessions", [link("Sessions", "sessions"), link("Consents", "consents")])
+        .tab_group(
+            "History",
+            [link("History", "history"), cx.link("Events", &path!("events?user={}", user.id))],
+        ))
 }
 
 /// One sentence on whether the user can sign in.

@@ -59,17 +59,19 @@ impl Code {
     }
 }
 
-/// Code that is shown on request.
+/// A component that is shown on request.
 #[derive(Template)]
-#[template(source = "<details><summary>{{ summary }}</summary>{{ code|safe }}</details>", ext = "html")]
+#[template(source = "<details><summary>{{ summary }}</summary>{{ blocks }}</details>", ext = "html")]
 pub(in crate::admin) struct Folded {
-    summary: &'static str,
-    code: Code,
+    summary: String,
+    blocks: Blocks,
 }
 
 impl Folded {
-    pub(in crate::admin) fn new(summary: &'static str, code: Code) -> Self {
-        Self { summary, code }
+    pub(in crate::admin) fn new(summary: impl Into<String>, component: impl Component) -> Self {
+        let mut blocks = Blocks::default();
+        blocks.push(component);
+        Self { summary: summary.into(), blocks }
     }
 }
 

@@ -23,11 +23,13 @@ pub(in crate::admin) struct Chart {
     label: String,
     /// The start of the first period.
     start: String,
+    /// The number of sign-ins at the top of the scale.
+    peak: String,
     bars: Vec<Bar>,
 }
 
 struct Bar {
-    title: String,
+    values: String,
     total: i64,
     failed: i64,
 }
@@ -45,13 +47,14 @@ impl Chart {
             format!("{succeeded} succeeded and {failed} failed in the {unit} from {}", period.start)
         };
         let bar = |period| Bar {
-            title: describe(period),
+            values: describe(period),
             total: height(total(period)),
             failed: height(period.failed),
         };
         Some(Self {
             label: format!("Sign-ins in each {unit}. At the peak, {}.", describe(busiest)),
             start: periods.first()?.start.clone(),
+            peak: number(total(busiest)),
             bars: periods.iter().map(bar).collect(),
         })
     }

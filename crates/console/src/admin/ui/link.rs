@@ -99,6 +99,10 @@ impl Link {
         self.is_allowed
     }
 
+    pub(in crate::admin) fn is_current(&self) -> bool {
+        self.is_current
+    }
+
     pub(in crate::admin) fn text(&self) -> &str {
         &self.text
     }

@@ -1,21 +1,26 @@
 //! A console page: its head, its tabs and its content.
 
-use askama::Template;
 use http::StatusCode;
 
 use super::{Blocks, Component, Link, Text, link::allowed};
 
-/// A tab: one link, or a menu of several under a label.
-#[derive(Template)]
-#[template(path = "console/tab.html")]
+/// A tab: one link, or several under a label. Those are shown in a second row while one of them is open.
 pub(in crate::admin) struct Tab {
     label: String,
     links: Vec<Link>,
 }
 
 impl Tab {
-    fn current(&self) -> Option<&str> {
-        self.links.iter().find(|link| link.is_current).map(Link::text)
+    fn is_current(&self) -> bool {
+        self.links.iter().any(Link::is_current)
+    }
+
+    /// The link in the first row, which leads to the tab's first page.
+    pub(in crate::admin) fn link(&self) -> Link {
+        match self.links.as_slice() {
+            [only] => only.clone(),
+            several => Link::to(&self.label, &several[0].href).current(self.is_current()),
+        }
     }
 }
 
@@ -56,8 +61,9 @@ impl Page {
 
     /// Names the page after its current tab, with its area as a breadcrumb. The area's first tab keeps the area's name.
     pub(in crate::admin) fn named_after_tab(mut self, area: Link) -> Self {
-        let Some(name) = self.tabs.iter().skip(1).find_map(Tab::current) else { return self };
-        name.clone_into(&mut self.title);
+        let mut later_pages = self.tabs.iter().flat_map(|tab| &tab.links).skip(1);
+        let Some(current) = later_pages.find(|link| link.is_current) else { return self };
+        current.text().clone_into(&mut self.title);
         self.crumb(area)
     }
 
@@ -84,7 +90,7 @@ impl Page {
         self
     }
 
-    /// Adds one tab that opens a menu of links. If only one is allowed, it is a plain tab.
+    /// Adds one tab for several pages. If only one is allowed, it is a plain tab.
     pub(in crate::admin) fn tab_group(
         mut self,
         label: impl Into<String>,
@@ -93,6 +99,12 @@ impl Page {
         let tab = Tab { label: label.into(), links: allowed(links).collect() };
         self.tabs.extend((!tab.links.is_empty()).then_some(tab));
         self
+    }
+
+    /// The pages of the current tab, if it has several.
+    pub(in crate::admin) fn second_row(&self) -> Option<&[Link]> {
+        let tab = self.tabs.iter().find(|tab| tab.is_current() && tab.links.len() > 1)?;
+        Some(&tab.links)
     }
 
     /// Appends a component.

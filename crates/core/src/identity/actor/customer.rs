@@ -114,6 +114,11 @@ impl Actor {
         self.is_customer_user(&UserId::default())
     }
 
+    /// The address to which the actor's set-up link was sent.
+    pub(crate) fn set_up_link_address(&self) -> Option<&str> {
+        self.as_customer().filter(|own| own.user.as_str().is_empty()).map(|own| own.name.as_str())
+    }
+
     /// The user as whom a customer is signed in.
     pub fn customer_user(&self) -> Option<&UserId> {
         self.as_customer().map(|own| &own.user).filter(|_| !self.is_set_up_link())

@@ -9,7 +9,7 @@ use keyraft_management::{
     access_warnings::{self, AccessWarning},
     console_lockout::{self, Lockout, SignInRules},
     organizations::domain_checks,
-    unusable_settings,
+    recommended, unusable_settings,
 };
 use keyraft_realm::{
     admin_roles::MASTER,
@@ -62,6 +62,7 @@ async fn examine(db: &Db, features: Features) -> anyhow::Result<Vec<Finding>> {
     }
     for stored in all {
         let realm = &stored.value;
+        findings.extend(of_missing_recommendations(realm));
         findings.extend(of_unusable_settings(db, &realm.id).await?);
         findings.extend(of_lockouts(db, &realm.id, features).await?);
         if let Some(parts) = realm_parts::load(db, &realm.id).await? {
@@ -86,6 +87,19 @@ async fn examine(db: &Db, features: Features) -> anyhow::Result<Vec<Finding>> {
         }
     }
     Ok(findings)
+}
+
+fn of_missing_recommendations(realm: &keyraft_model::Realm) -> Option<Finding> {
+    let missing = recommended::missing(&serde_json::json!(realm));
+    if missing.is_empty() {
+        return None;
+    }
+
+    let message =
+        format!("realm {} lacks recommended settings: {}", realm.name, recommended::labels(&missing));
+    let remedy =
+        "Apply them from the realm's home page in the console, or with `keyraft apply --recommended`.";
+    Some(Finding::warning("recommended", message, remedy))
 }
 
 fn of_lapsed_domains(realm: &keyraft_core::RealmView) -> Vec<Finding> {

@@ -9,9 +9,6 @@ use crate::admin::prelude::*;
 pub(in crate::admin::pages) const TWO_FACTOR: &str = "authentication/webauthn-policy";
 pub(in crate::admin::pages) const PASSWORDLESS: &str = "authentication/webauthn-passwordless-policy";
 
-/// Keycloak's default for the name of the relying party.
-pub(in crate::admin::pages) const DEFAULT_NAME: &str = "keycloak";
-
 const PAGES: [(&str, Kind); 2] = [(TWO_FACTOR, Kind::TwoFactor), (PASSWORDLESS, Kind::Passwordless)];
 const NOT_SPECIFIED: (&str, &str) = ("not specified", "Not specified");
 /// The longest timeout, in seconds.
@@ -114,7 +111,7 @@ async fn edit(cx: Context, kind: Kind) -> Result<Reply, Error> {
     let mut stored = cx.realm.webauthn_policy(kind);
     // The admin API ignores a policy without a name. This is the name in a new realm.
     if stored.rp_entity_name.is_empty() {
-        DEFAULT_NAME.clone_into(&mut stored.rp_entity_name);
+        keyraft_management::recommended::DEFAULT_PASSKEY_NAME.clone_into(&mut stored.rp_entity_name);
     }
     let form = Form::edit(stored.to_fields(kind))
         .fields(sign_in_fields(kind))

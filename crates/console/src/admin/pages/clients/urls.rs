@@ -44,7 +44,8 @@ pub(super) fn complete(kind: Kind, mut body: Value) -> Result<Value, Error> {
         let pages = below_home
             .map_or_else(|| of_redirects.map(|origin| format!("{origin}/*")).collect(), |uri| vec![uri]);
         for page in pages {
-            if !uris.contains(&page) && !redirects.contains(&page) {
+            // Even a page that `+` covers now is listed, because the Setup tab advises to narrow the redirect URIs.
+            if !uris.contains(&page) {
                 uris.push(page);
             }
         }
@@ -119,7 +120,10 @@ mod tests {
         let logout = |body: &Value| body["attributes"][POST_LOGOUT_REDIRECT_URIS.key].clone();
         let body = completed(Kind::Web, &json!({HOME: "https://a.test:8443/wiki/"})).unwrap();
         assert_eq!(body[REDIRECTS], json!(["https://a.test:8443/wiki/*"]));
-        assert_eq!([&body["webOrigins"][0], &logout(&body)], ["https://a.test:8443", "+"]);
+        assert_eq!(
+            [&body["webOrigins"][0], &logout(&body)],
+            ["https://a.test:8443", "+##https://a.test:8443/wiki/*"]
+        );
 
         let exact = json!({HOME: "https://a.test/wiki", REDIRECTS: ["https://a.test/wiki/back"]});
         assert_eq!(logout(&completed(Kind::Web, &exact).unwrap()), "+##https://a.test/wiki/*");

@@ -8,7 +8,6 @@ use keyraft_management::{
     events::{AdminFilter, refusals::MAX_SCANNED},
 };
 use keyraft_model::{EventType, OperationType, ResourceType};
-use keyraft_web::time;
 
 use crate::admin::{prelude::*, ui::number};
 
@@ -74,9 +73,9 @@ fn named<T>(cx: &Context, name: &str, parse: fn(&str) -> Option<T>) -> Result<Ve
 fn period(cx: &Context) -> Result<(Option<i64>, Option<i64>), Error> {
     let day = |name: &str| match text(cx, name)? {
         "" => Ok(None),
-        date => time::day(date).map(Some).ok_or_else(|| invalid(name, "Write a date as 2026-11-24.")),
+        date => cx.zone.day(date).map(Some).ok_or_else(|| invalid(name, "Write a date as 2026-11-24.")),
     };
-    Ok((day("from")?.map(|(start, _)| start.0), day("to")?.map(|(_, end)| end.0)))
+    Ok((day("from")?.map(|(start, _)| start.0), day("to")?.map(|(_, next_day)| next_day.0 - 1)))
 }
 
 /// The id of the user with that username, if the caller may view the users of `realm`.

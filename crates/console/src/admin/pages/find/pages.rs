@@ -78,6 +78,8 @@ const ACTIONS: &[Entry] = &[
         "users/import",
         "csv spreadsheet excel xlsx json upload invite migrate google entra microsoft okta auth0 firebase cognito supabase django wordpress",
     ),
+    ("Add an administrator", "users/new-administrator", "create new admin"),
+    ("Apply recommended settings", "settings/recommended", "harden secure defaults"),
     ("Add a client", "clients/new", "create new client application"),
     ("Create client scope", "client-scopes/new", "add new client scope"),
     ("Create role", "roles/new", "add new role"),

@@ -6,7 +6,6 @@ use keyraft_management::{
     session_lists::SessionCount,
 };
 use keyraft_model::EventType;
-use keyraft_web::time;
 
 use super::FEW;
 use crate::admin::{
@@ -59,7 +58,7 @@ pub(super) fn section(cx: &Context, activity: Option<&SignInActivity>) -> Option
     ];
     let limits = limits.into_iter().flatten().map(|limit| Paragraph::new(Text::meta(limit)));
     let period = |hour: &HourlySignIns| Period {
-        start: time::minute(hour.start),
+        start: cx.zone.at(hour.start).minute(),
         succeeded: hour.succeeded,
         failed: hour.failed,
     };

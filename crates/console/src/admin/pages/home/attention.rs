@@ -6,16 +6,13 @@ use keyraft_management::{
     AdministrationExt as _,
     access_warnings::{self, AccessWarning},
     client_lookups::ClientRisk,
-    users::UserQuery,
 };
-use keyraft_model::{ClientUuid, UnixMs, User, action_id, setting::smtp_config, user_attribute};
-use keyraft_realm::admin_roles::MASTER;
-use keyraft_web::time;
+use keyraft_model::{ClientUuid, UnixMs, action_id, setting::smtp_config};
 
 use crate::admin::{
     pages::{
         authorization::help_desk, clients::provisioning, identity_providers::alias_path, recommended,
-        settings::organizations, workflows,
+        settings::organizations, users::administrator, workflows,
     },
     prelude::*,
 };
@@ -32,7 +29,6 @@ type Check = fn(&Context, &Loaded) -> Option<Finding>;
 /// The checks, most urgent first, each with the permission to view what it reveals.
 const CHECKS: &[(Permission, Check)] = &[
     (Permission::ViewRealm, disabled_realm),
-    (Permission::ViewUsers, temporary_administrator),
     (Permission::ViewRealm, expiring_certificate),
     (Permission::ViewRealm, missing_email_server),
     (Permission::ViewRealm, unverified_registration),
@@ -82,7 +78,6 @@ impl Finding {
 /// The data that checks need from the database. It is empty where the caller may not view it.
 #[derive(Default)]
 struct Loaded {
-    temporary_administrators: Vec<User>,
     any_redirect_host: BTreeSet<(String, ClientUuid)>,
     implicit_flow: BTreeSet<(String, ClientUuid)>,
 }
@@ -92,11 +87,6 @@ pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
     let actor = &cx.actor;
     let realm = &cx.realm;
     let mut loaded = Loaded::default();
-    if realm.name == MASTER && cx.has(Permission::ViewUsers) {
-        let attributes = vec![(user_attribute::TEMPORARY_ADMIN.to_owned(), "true".to_owned())];
-        let query = UserQuery { attributes, enabled: Some(true), ..UserQuery::default() };
-        loaded.temporary_administrators = core.admin().list_users(actor, realm, &query, 0, Some(1)).await?;
-    }
     if cx.has(Permission::ViewClients) {
         loaded.any_redirect_host =
             core.admin().list_risky_clients(actor, realm, ClientRisk::AnyRedirectHost).await?;
@@ -108,6 +98,7 @@ pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
     let unusable = super::unusable::findings(cx).await?;
     let of_provisioning = provisioning::findings(cx).await?;
     let of_workflows = workflows::findings(cx).await?;
+    let of_temporary_administrator = administrator::finding(cx).await?;
     let of_help_desk = help_desk::finding(cx).await?;
     let of_names = super::unknown_settings::findings(cx).await?;
     let allowed = CHECKS.iter().filter(|(permission, _)| cx.has(*permission));
@@ -119,9 +110,11 @@ pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
         .chain(of_names)
         .chain(of_provisioning)
         .chain(of_workflows)
+        .chain(of_temporary_administrator)
         .chain(allowed.filter_map(|(_, check)| check(cx, &loaded)))
         .chain(of_help_desk)
-        .chain(recommended::findings(cx))
+        .chain(super::factor_gaps::findings(cx))
+        .chain(recommended::finding(cx))
         .collect())
 }
 
@@ -186,22 +179,12 @@ fn unverified_registration(cx: &Context, _: &Loaded) -> Option<Finding> {
     })
 }
 
-fn temporary_administrator(_: &Context, loaded: &Loaded) -> Option<Finding> {
-    let name = &loaded.temporary_administrators.first()?.username;
-    Some(Finding::new(
-        format!("{name} is a temporary administrator."),
-        "Create a permanent user with the role admin, then delete the temporary one.",
-        "Create a user",
-        "users/new",
-    ))
-}
-
 fn expiring_certificate(cx: &Context, _: &Loaded) -> Option<Finding> {
     let signing = cx.realm.keys.iter().filter(|key| key.enabled && key.active && key.signing.is_some());
     let (end, algorithm) =
         signing.filter_map(|key| Some((key.material.certificate_end()?, &key.algorithm))).min()?;
     let now = cx.now().secs();
-    let at = time::minute(UnixMs(end.saturating_mul(1_000)));
+    let at = cx.zone.at(UnixMs(end.saturating_mul(1_000))).minute();
     let verb = if end < now { "expired" } else { "expires" };
     (end < now + CERTIFICATE_NOTICE).then(|| {
         Finding::new(

@@ -39,10 +39,10 @@ pub(super) fn row(cx: &Context, path: &[String], value: &Value) -> Row {
     Row::new(Text::code(name)).cell(text + at.map(Text::meta))
 }
 
-/// A time in UTC and in words; `None` if it is out of range.
+/// A time as a date and in words; `None` if it is out of range.
 pub(super) fn time(cx: &Context, seconds: i64) -> Option<String> {
     (0..=MAX_TIME).contains(&seconds).then(|| {
-        let at = keyraft_web::time::readable(UnixMs::from_secs(seconds));
+        let at = cx.zone.at(UnixMs::from_secs(seconds)).second();
         format!("{at}, {}", relative(seconds - cx.now().secs()))
     })
 }

@@ -3,12 +3,12 @@
 use keyraft_management::{AdministrationExt as _, admin_protections::RefusedClient, realms::RealmPatch};
 use keyraft_model::{
     ClientUuid,
-    realm_attribute::{ADMIN_MAPPER_TYPES, ADMIN_PROTECTIONS},
+    realm_attribute::{ADMIN_MAPPER_TYPES, ADMIN_PROTECTIONS, CONSOLE_FRESH_SIGN_IN},
 };
 use keyraft_realm::{admin_protections, settings::mappers::available};
 
 use super::{Groups, attribute, form, frame, stored};
-use crate::admin::{pages::home::Finding, prelude::*};
+use crate::admin::prelude::*;
 
 pub(super) const PAGE: &str = "settings/admin-protections";
 
@@ -26,19 +26,15 @@ fn mapper_types(choices: impl IntoIterator<Item = &'static str>) -> Field {
 }
 
 pub(super) fn fields() -> Groups {
-    vec![("", vec![Field::attribute(ADMIN_PROTECTIONS)]), ("Mapper types", vec![mapper_types([])])]
+    groups(vec![Field::attribute(ADMIN_PROTECTIONS)], mapper_types([]))
 }
 
-/// The home page's warning about a realm without the protections.
-pub(in crate::admin::pages) fn finding(realm: &keyraft_core::RealmView) -> Option<Finding> {
-    (!admin_protections::are_on(realm)).then(|| {
-        Finding::new(
-            "Any application that an administrator signs in to can call the admin API.",
-            "Client administrators can also add any mapper, and those who view clients see their secrets.",
-            "Protect administration",
-            PAGE,
-        )
-    })
+fn groups(first: Vec<Field>, mapper_types: Field) -> Groups {
+    vec![
+        ("", first),
+        ("This console", vec![Field::attribute(CONSOLE_FRESH_SIGN_IN)]),
+        ("Mapper types", vec![mapper_types]),
+    ]
 }
 
 fn reason(client: &RefusedClient) -> &'static str {
@@ -87,7 +83,7 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     } else {
         "The admin API takes an administrator's token from any client."
     };
-    let form = form(stored(&cx), vec![("", first), ("Mapper types", vec![types])], |_| Ok(()));
+    let form = form(stored(&cx), groups(first, types), |_| Ok(()));
     let reply = form.serve(&cx, frame(&cx, lede), async |submission| {
         let mut patch = submission.body.clone();
         let admitted = take(&mut patch, ADMITTED).unwrap_or_default();

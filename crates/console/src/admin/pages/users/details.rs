@@ -62,7 +62,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         .heading("Account")
         .fields(account_fields(&cx))
         .fields(groups::initial(&cx))
-        .field(end_dates::field("Account ends"))
+        .field(end_dates::field(&cx, "Account ends"))
         .essentials(essentials)
         .map_body(|body| {
             check_invitation(&body)?;
@@ -129,7 +129,7 @@ fn check_invitation(body: &Value) -> Result<(), Error> {
 }
 
 /// Moves the fields of the initial password into `credentials`.
-fn move_password(mut body: Value) -> Value {
+pub(super) fn move_password(mut body: Value) -> Value {
     if let (temporary, Some(password)) = (take(&mut body, "temporary"), take(&mut body, "password")) {
         body["credentials"] =
             json!([{"type": credential_type::PASSWORD, "value": password, "temporary": temporary}]);

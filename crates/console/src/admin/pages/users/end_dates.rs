@@ -1,14 +1,17 @@
 //! The end dates of a user's account, roles and groups, and the field for one.
 
-use jiff::{Timestamp, civil, tz::TimeZone};
+use jiff::Timestamp;
 use keyraft_core::UserRecord;
 use keyraft_management::{AdministrationExt as _, end_dates::ACCOUNT};
 use keyraft_model::{DurationMs, EntityKind, UnixMs, User, user::UserGrant};
 use keyraft_realm::representation::end_date::{EndDateRepresentation, NamedAccess};
-use keyraft_web::time;
 
 use super::{is_caller, question, user_path};
-use crate::admin::{form::duration, prelude::*};
+use crate::admin::{
+    form::{Chooser, duration},
+    prelude::*,
+    zone::Zone,
+};
 
 const UNTIL: &str = "until";
 
@@ -24,29 +27,27 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 /// The optional field for an end date.
-pub(in crate::admin::pages) fn field(label: &str) -> Field {
-    Field::text(UNTIL, label).hint(
-        "Such as 8 hours, 30 days, 2030-03-31 (through that day) or 2030-03-31 17:00. \
-         Times are in UTC, unless you add an offset such as +02:00 or GMT+2.",
-    )
+pub(in crate::admin::pages) fn field(cx: &Context, label: &str) -> Field {
+    let hint = format!(
+        "Such as 8 hours, 30 days, 2030-03-31 (through that day) or 2030-03-31 17:00. Times are in the zone {}.",
+        cx.zone.name()
+    );
+    Field::text(UNTIL, label).hint(hint).chooser(Chooser::DateAndTime)
 }
 
 /// Rewrites a zone as the console shows it, such as `GMT+9`, as an offset.
 fn with_plain_offset(text: &str) -> Option<String> {
     let zone = text.split_once("GMT").or_else(|| text.split_once("UTC"));
-    let (time, offset) = zone.unwrap_or((text, ""));
-    if offset.is_empty() {
-        return Some(time.trim().to_owned());
-    }
+    let Some((time, offset)) = zone else { return Some(text.trim().to_owned()) };
+    let offset = if offset.is_empty() { "+0" } else { offset };
     let (sign, amount) = offset.split_at_checked(1).filter(|(sign, _)| matches!(*sign, "+" | "-"))?;
     let (hours, minutes) = amount.split_once(':').unwrap_or((amount, "00"));
     time.contains(':').then(|| format!("{}{sign}{hours:0>2}:{minutes}", time.trim()))
 }
 
-/// Reads a duration, a day or a time.
-fn parse(text: &str, now: UnixMs) -> Option<UnixMs> {
+/// Reads a duration, a day or a time. A day, and a time without an offset, are in `zone`.
+fn parse(text: &str, now: UnixMs, zone: &Zone) -> Option<UnixMs> {
     let text = &with_plain_offset(text)?;
-    let in_utc = || TimeZone::UTC.to_timestamp(text.parse::<civil::DateTime>().ok()?).ok();
     if !text.contains('-') {
         // A bare number has no unit that a reader would expect.
         let seconds = duration::parse(text).filter(|_| text.parse::<i64>().is_err())?;
@@ -54,9 +55,14 @@ fn parse(text: &str, now: UnixMs) -> Option<UnixMs> {
         Some(UnixMs(end.as_millisecond()))
     } else if text.contains(':') {
         let joined = text.replace(" +", "+").replace(" -", "-");
-        joined.parse::<Timestamp>().ok().or_else(in_utc).map(|at| UnixMs(at.as_millisecond()))
+        match joined.parse::<Timestamp>() {
+            Ok(at) => Some(UnixMs(at.as_millisecond())),
+            Err(_) => zone.read(text.parse().ok()?),
+        }
+    } else if text.contains(' ') {
+        None
     } else {
-        time::day(text).filter(|_| !text.contains(' ')).map(|(_, last)| last.plus(DurationMs(1)))
+        zone.day(text).map(|(_, next_day)| next_day)
     }
 }
 
@@ -64,7 +70,7 @@ fn parse(text: &str, now: UnixMs) -> Option<UnixMs> {
 pub(in crate::admin::pages) fn chosen(cx: &Context, body: &Value) -> Result<Option<UnixMs>, Error> {
     let Some(text) = body[UNTIL].as_str().filter(|text| !text.is_empty()) else { return Ok(None) };
     let wrong = || invalid(UNTIL, "Write a duration such as 8 hours, or a date such as 2030-03-31 17:00.");
-    parse(text, cx.now()).map(Some).ok_or_else(wrong)
+    parse(text, cx.now(), &cx.zone).map(Some).ok_or_else(wrong)
 }
 
 /// Removes the field from a body.
@@ -165,8 +171,8 @@ async fn change(cx: Context) -> Result<Reply, Error> {
         "The account is then disabled, and all of its sessions end."
     };
     let form = Form::action("Set end date")
-        .initial(json!({UNTIL: current.map(time::minute)}))
-        .field(field("Until").required())
+        .initial(json!({UNTIL: current.map(|end| cx.zone.at(end).minute())}))
+        .field(field(&cx, "Until").required())
         .consequence(consequence)
         .api_calls(|body| {
             let parts = described.access().ok().zip(chosen(&cx, body).ok().flatten());
@@ -177,7 +183,8 @@ async fn change(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let until = chosen(&cx, &submission.body)?.ok_or_else(|| invalid(UNTIL, "Fill in this field."))?;
         cx.core.admin().set_end_date(&cx.actor, &cx.realm, &record, grant.as_ref(), Some(until)).await?;
-        let message = format!("{} has {} until {}.", user.username, name(&described), time::minute(until));
+        let message =
+            format!("{} has {} until {}.", user.username, name(&described), cx.zone.at(until).minute());
         Ok(cx.done(&user_path(user), message))
     })
     .await
@@ -205,8 +212,9 @@ mod tests {
     fn end_date_is_a_duration_a_whole_day_or_a_time() {
         for (text, expected) in [
             ("8 hours", Some("1970-01-01T08:00:10Z")),
-            ("2030-03-31", Some("2030-04-01T00:00:00Z")),
-            ("2030-03-31 17:00", Some("2030-03-31T17:00:00Z")),
+            ("2030-03-31", Some("2030-03-31T22:00:00Z")),
+            ("2030-03-31 17:00", Some("2030-03-31T15:00:00Z")),
+            ("2030-01-31T17:00", Some("2030-01-31T16:00:00Z")),
             ("2030-03-31 17:00 UTC", Some("2030-03-31T17:00:00Z")),
             ("2030-03-31 17:00 +02:00", Some("2030-03-31T15:00:00Z")),
             ("2030-03-31T17:00-05:00", Some("2030-03-31T22:00:00Z")),
@@ -220,7 +228,8 @@ mod tests {
             ("30", None),
             ("99999999 days", None),
         ] {
-            assert_eq!(parse(text, UnixMs(10_500)).map(time::rfc3339).as_deref(), expected, "{text}");
+            let parsed = parse(text, UnixMs(10_500), &Zone::named("Europe/Berlin").unwrap());
+            assert_eq!(parsed.map(keyraft_web::time::rfc3339).as_deref(), expected, "{text}");
         }
     }
 }

@@ -133,7 +133,7 @@ async fn join(cx: Context) -> Result<Reply, Error> {
     let page = question(&cx, user, "Join groups", format!("Choose groups for {}.", user.username));
     let form = Form::action("Join groups")
         .field(chooser(&cx, &record.groups))
-        .field(end_dates::field("Until"))
+        .field(end_dates::field(&cx, "Until"))
         .api_calls(|body| join_calls(&cx, user, body))
         .cancel(cx.link("Cancel", &list_path(user)));
     form.serve(&cx, page.with(search(&cx)), async |submission| {

@@ -6,7 +6,7 @@ use keyraft_management::{AdministrationExt as _, login_failures::BruteForceStatu
 use keyraft_model::{UnixMs, User};
 
 use super::{question, user_path};
-use crate::admin::prelude::*;
+use crate::admin::{prelude::*, zone::LocalTime};
 
 /// The limit of unlocking, for the pages that offer it.
 pub(super) const STAYS_DISABLED: &str = "A user that a permanent lockout disabled must also be enabled.";
@@ -22,19 +22,26 @@ pub(super) fn routes() -> Vec<Route> {
 
 /// A lockout that is in force. It displays as its end.
 #[derive(Clone, Copy)]
-pub(super) struct Lockout(UnixMs);
+pub(super) struct Lockout {
+    /// `None` if it is permanent.
+    end: Option<LocalTime>,
+}
 
 impl Lockout {
     pub(super) fn of(cx: &Context, status: &BruteForceStatus) -> Option<Self> {
-        (cx.realm.brute_force_protected && status.is_locked_out).then_some(Self(status.failures.not_before))
+        if !cx.realm.brute_force_protected || !status.is_locked_out {
+            return None;
+        }
+        let end = status.failures.not_before;
+        Some(Self { end: (end != UnixMs(i64::MAX)).then(|| cx.zone.at(end)) })
     }
 }
 
 impl fmt::Display for Lockout {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            UnixMs(i64::MAX) => f.write_str("permanently"),
-            end => write!(f, "until {}", keyraft_web::time::minute(end)),
+        match self.end {
+            None => f.write_str("permanently"),
+            Some(end) => write!(f, "until {}", end.minute()),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The first steps in a new installation or realm. Each is done when the realm's state shows it.
+//! The next step in a new installation or realm. A step is done when the realm's state shows it.
 
 use keyraft_core::services::events::EventFilter;
 use keyraft_management::{AdministrationExt as _, clients::is_built_in, users::UserQuery};
@@ -10,11 +10,11 @@ use crate::admin::prelude::*;
 /// The number of clients and of users that are read. It exceeds the number of built-in clients.
 const SAMPLE: i64 = 25;
 
-/// The checklist; `None` if it is complete, or if the caller may not view what it is derived from.
+/// The next step; `None` if all are done, or if the caller may not view what they are derived from.
 pub(super) async fn section(cx: &Context, has_sessions: bool) -> Result<Option<Section>, Error> {
     let rows =
         if cx.realm.name == MASTER { in_master(cx).await? } else { in_realm(cx, has_sessions).await? };
-    Ok(rows.map(|rows| Section::new("First steps").with(rows)))
+    Ok(rows.map(|rows| Section::new("Next step").with(rows)))
 }
 
 async fn in_master(cx: &Context) -> Result<Option<Rows>, Error> {
@@ -47,16 +47,10 @@ async fn in_realm(cx: &Context, has_sessions: bool) -> Result<Option<Rows>, Erro
         (has_sign_in, "Make a test sign-in", "It shows the tokens that an application gets.", "test-sign-in"),
     ];
     let Some(next) = steps.iter().position(|(is_done, ..)| !is_done) else { return Ok(None) };
-    let rows =
-        steps.into_iter().enumerate().fold(Rows::default(), |rows, (index, (is_done, step, hint, path))| {
-            if is_done {
-                return rows.with(Text::state(State::On, format!("{step}: done.")), None);
-            }
-            let button =
-                if index == next { cx.link(step, path).primary() } else { cx.link(step, path).button() };
-            rows.with(Text::state(State::Off, format!("{step}.")) + Text::meta(hint), [button])
-        });
-    Ok(Some(rows))
+    let (_, step, hint, path) = steps[next];
+    let text = Text::state(State::Off, format!("{step}."))
+        + Text::meta(format!("Step {} of {}. {hint}", next + 1, steps.len()));
+    Ok(Some(Rows::default().with(text, [cx.link(step, path).primary()])))
 }
 
 async fn has_recorded_sign_in(cx: &Context, users: &[UserId]) -> Result<bool, Error> {

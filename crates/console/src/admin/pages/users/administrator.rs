@@ -1,0 +1,100 @@
+//! Adds an administrator in one step, and leads from the temporary administrator to a permanent one.
+
+use keyraft_core::RolesOf;
+use keyraft_management::{AdministrationExt as _, role_lists::RoleList, users::UserQuery};
+use keyraft_model::{EntityKind, Role, User, user_attribute::TEMPORARY_ADMIN};
+use keyraft_realm::{admin_roles::MASTER, representation::role::RoleRepresentation};
+
+use super::{details::move_password, profile, user_path};
+use crate::admin::{pages::home::Finding, prelude::*};
+
+const PATH: &str = "users/new-administrator";
+
+/// The number of holders of the role among whom a permanent administrator is sought.
+const SAMPLE: i64 = 25;
+
+pub(super) fn routes() -> Vec<Route> {
+    let add = Route::action(PATH, Permission::ManageUsers, add)
+        .only_for(|_, actor| actor.has(Permission::RealmAdmin));
+    vec![add.fresh().api(["POST users"])]
+}
+
+/// Returns the role that includes every admin role: `admin` in `master`, and `realm-admin` elsewhere.
+async fn admin_role(cx: &Context) -> Result<Option<&Role>, Error> {
+    if cx.realm.name == MASTER {
+        return Ok(cx.realm.roles.find_by_name(None, "admin"));
+    }
+    let management = cx.core.client(&cx.realm, "realm-management").await?;
+    Ok(management.and_then(|view| cx.realm.roles.find_by_name(Some(&view.client.id), "realm-admin")))
+}
+
+async fn add(cx: Context) -> Result<Reply, Error> {
+    let role = admin_role(&cx).await?.ok_or(Error::NotFound(EntityKind::Role))?;
+    let lede = format!("Create a user with the role {}, who may change everything.", role.name);
+    let page = Page::new("Add an administrator", lede).crumb(cx.link("Users", "users"));
+
+    let reference = [RoleRepresentation::reference(role)];
+    let mut essentials = profile::essential_keys(cx.realm.profile());
+    essentials.push("password".to_owned());
+    let form = profile::with_fields(Form::action("Add administrator"), &cx.realm, None)
+        .initial(json!({"enabled": true, "temporary": false}))
+        .field(Field::text("password", "Password").secret().required())
+        .essentials(essentials)
+        .map_body(|body| profile::move_unmanaged(cx.realm.profile(), None, move_password(body)))
+        .api_calls(|body| {
+            let container = role.client.as_ref().map_or("realm".to_owned(), |id| path!("clients/{}", id));
+            let grant = ApiCall::new("POST", format!("users/USER-ID/role-mappings/{container}"));
+            vec![ApiCall::new("POST", "users").json(body), grant.json(&json!(reference))]
+        })
+        .cancel(cx.link("Cancel", "home"));
+
+    form.serve(&cx, page, async |submission| {
+        // Checked first, so that a refusal leaves no user without the role behind.
+        if !cx.actor.may_grant(&cx.realm, &role.id) {
+            return Err(Error::Denied("only a holder of this role may grant it"));
+        }
+
+        let admin = cx.core.admin();
+        let user = admin.create_user(&cx.actor, &cx.realm, &submission.input()?).await?;
+        let list = RoleList { holder: RolesOf::User(&user.id), client: role.client.as_ref() };
+        admin.grant_roles(&cx.actor, &cx.realm, list, &reference).await?;
+        Ok(cx.done("home", format!("{} is an administrator now.", user.username)))
+    })
+    .await
+}
+
+/// The home page's warning of a temporary administrator, with the step that is still missing.
+pub(in crate::admin::pages) async fn finding(cx: &Context) -> Result<Option<Finding>, Error> {
+    if cx.realm.name != MASTER || !cx.has(Permission::ViewUsers) {
+        return Ok(None);
+    }
+
+    let attributes = vec![(TEMPORARY_ADMIN.to_owned(), "true".to_owned())];
+    let query = UserQuery { attributes, enabled: Some(true), ..UserQuery::default() };
+    let found = cx.core.admin().list_users(&cx.actor, &cx.realm, &query, 0, Some(1)).await?;
+    let Some(temporary) = found.first() else { return Ok(None) };
+
+    let problem = format!("{} is a temporary administrator.", temporary.username);
+    let Some(permanent) = permanent_administrator(cx).await? else {
+        let hint = "Add a permanent one. You can then remove this one.";
+        return Ok(Some(Finding::new(problem, hint, "Add an administrator", PATH)));
+    };
+    let hint = format!("Check that you can sign in as {}, then remove this one.", permanent.username);
+    let removal = format!("{}/delete", user_path(temporary));
+    Ok(Some(Finding::new(problem, hint, "Remove the temporary administrator…", &removal)))
+}
+
+/// Returns an enabled person who has the role and is not temporary, if the caller may view its holders.
+async fn permanent_administrator(cx: &Context) -> Result<Option<User>, Error> {
+    let Some(role) = admin_role(cx).await? else { return Ok(None) };
+    if !cx.has(Permission::ViewRoleMembers) {
+        return Ok(None);
+    }
+
+    let holders = cx.core.admin().list_role_members(&cx.actor, &cx.realm, role, 0, Some(SAMPLE)).await?;
+    Ok(holders.into_iter().find(|user| {
+        user.enabled
+            && user.service_account_client.is_none()
+            && user.attribute(TEMPORARY_ADMIN) != Some("true")
+    }))
+}

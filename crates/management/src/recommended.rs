@@ -1,0 +1,338 @@
+//! The recommended settings of a realm. The console, `keyraft apply`, `keyraft doctor` and a new `master` share them.
+//!
+//! They work on the realm's representation, because `apply` has no other form of a realm on a remote server. A
+//! recommendation only adds what a realm lacks: it keeps a stricter value, and a value that is a matter of taste.
+
+use keyraft_model::{
+    JsonObject, Realm, WebAuthnPolicyKind,
+    realm_attribute::{
+        ACCOUNT_CHANGES_EMAIL, ADMIN_EVENTS_EXPIRATION, ADMIN_PROTECTIONS, OFFER_RECOVERY_CODES,
+        REFUSE_COMMON_PASSWORDS, SECOND_FACTOR_KEY_IN_PASSWORD_GRANT, SECOND_FACTOR_ON_RESET,
+        VERIFICATION_LINK_LIFESPAN,
+    },
+};
+use keyraft_realm::policies::password;
+use serde_json::{Value, json};
+
+/// The name under which a realm with Keycloak's defaults registers passkeys and security keys.
+pub const DEFAULT_PASSKEY_NAME: &str = "keycloak";
+
+const ATTRIBUTES: &str = "attributes";
+const HOUR_IN_SECONDS: i64 = 3_600;
+const THIRTY_DAYS_IN_SECONDS: i64 = 30 * 86_400;
+
+/// The minimum length of passwords that is set.
+const RECOMMENDED_LENGTH: i64 = 12;
+
+/// The lowest minimum length of passwords that is left alone. `length` without an argument has this value too.
+const SUFFICIENT_LENGTH: i64 = 8;
+
+/// One recommendation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recommendation {
+    /// Refuse weak passwords.
+    PasswordRules,
+    /// Lock an account for a while after wrong passwords.
+    BruteForceDetection,
+    /// Turn the admin protections on.
+    AdminProtections,
+    /// Ask for the second factor in a password reset.
+    SecondFactorOnReset,
+    /// Count security keys in the password grant.
+    SecurityKeyInPasswordGrant,
+    /// Offer recovery codes. The browser flow needs its step for them too, which is no setting.
+    RecoveryCodes,
+    /// Email users about changes to their account.
+    AccountChangesEmail,
+    /// Let verification links last for hours.
+    VerificationLinks,
+    /// Store user and admin events.
+    StoredEvents,
+    /// Register passkeys under the realm's name.
+    PasskeyName,
+    /// Let "Remember me" last for weeks.
+    RememberMe,
+}
+
+impl Recommendation {
+    /// Every recommendation, the most important first.
+    pub const ALL: [Self; 11] = [
+        Self::PasswordRules,
+        Self::BruteForceDetection,
+        Self::AdminProtections,
+        Self::SecondFactorOnReset,
+        Self::SecurityKeyInPasswordGrant,
+        Self::RecoveryCodes,
+        Self::AccountChangesEmail,
+        Self::VerificationLinks,
+        Self::StoredEvents,
+        Self::PasskeyName,
+        Self::RememberMe,
+    ];
+
+    /// Its name, as an instruction.
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::PasswordRules => "Refuse weak passwords",
+            Self::BruteForceDetection => "Detect brute force",
+            Self::AdminProtections => ADMIN_PROTECTIONS.label,
+            Self::SecondFactorOnReset => SECOND_FACTOR_ON_RESET.label,
+            Self::SecurityKeyInPasswordGrant => SECOND_FACTOR_KEY_IN_PASSWORD_GRANT.label,
+            Self::RecoveryCodes => OFFER_RECOVERY_CODES.label,
+            Self::AccountChangesEmail => ACCOUNT_CHANGES_EMAIL.label,
+            Self::VerificationLinks => "Let verification links last 12 hours",
+            Self::StoredEvents => "Keep events for 30 days",
+            Self::PasskeyName => "Name passkeys after the realm",
+            Self::RememberMe => "Remember users for 30 days",
+        }
+    }
+
+    /// The consequence of applying it.
+    pub fn effect(self) -> &'static str {
+        match self {
+            Self::PasswordRules => {
+                "A new password has at least 12 characters, and is not easy to guess, the username or the email address."
+            }
+            Self::BruteForceDetection => "Repeated wrong passwords lock an account for a while.",
+            Self::AdminProtections => {
+                "Only clients with the client scope kc-admin-api can call the admin API."
+            }
+            Self::SecondFactorOnReset => {
+                "With \"Forgot password\" on, a mailbox alone cannot take over an account."
+            }
+            Self::SecurityKeyInPasswordGrant => {
+                "Once a flow asks a user for a security key, their password alone gets no token."
+            }
+            Self::RecoveryCodes => {
+                "Users who set up a second factor can save codes for the day they lose it. The browser flow accepts them."
+            }
+            Self::AccountChangesEmail => {
+                "With a mail server, users hear of a new password, factor or address."
+            }
+            Self::VerificationLinks => "With \"Verify email address\" on, users may open the email later.",
+            Self::StoredEvents => {
+                "Sign-ins and administrators' changes are stored. Older events are deleted."
+            }
+            Self::PasskeyName => {
+                "Password managers no longer show the name keycloak. Existing keys keep working."
+            }
+            Self::RememberMe => "With \"Remember me\" on, a session lasts that long.",
+        }
+    }
+
+    /// Returns the merge patch that gives a realm this recommendation; `None` if it does not lack it.
+    fn patch(self, realm: &Value) -> Option<Value> {
+        match self {
+            Self::PasswordRules => password_rules(realm),
+            Self::BruteForceDetection => brute_force_detection(realm),
+            Self::AdminProtections => protection(realm, ADMIN_PROTECTIONS.key),
+            Self::SecondFactorOnReset => protection(realm, SECOND_FACTOR_ON_RESET.key),
+            Self::SecurityKeyInPasswordGrant => protection(realm, SECOND_FACTOR_KEY_IN_PASSWORD_GRANT.key),
+            Self::RecoveryCodes => unless_chosen(realm, OFFER_RECOVERY_CODES.key, "true"),
+            Self::AccountChangesEmail => unless_chosen(realm, ACCOUNT_CHANGES_EMAIL.key, "true"),
+            Self::VerificationLinks => verification_links(realm),
+            Self::StoredEvents => stored_events(realm),
+            Self::PasskeyName => passkey_name(realm),
+            Self::RememberMe => remember_me(realm),
+        }
+    }
+}
+
+/// Returns the recommendations that a realm's representation lacks.
+pub fn missing(realm: &Value) -> Vec<Recommendation> {
+    Recommendation::ALL.into_iter().filter(|one| one.patch(realm).is_some()).collect()
+}
+
+/// Returns the labels of some recommendations as one line.
+pub fn labels(recommendations: &[Recommendation]) -> String {
+    let labels: Vec<_> = recommendations.iter().map(|one| one.label()).collect();
+    labels.join("; ")
+}
+
+/// Returns the merge patch that gives a realm those of the `wanted` recommendations that it lacks.
+pub fn patch(realm: &Value, wanted: &[Recommendation]) -> JsonObject {
+    let mut whole = JsonObject::new();
+    for part in wanted.iter().filter_map(|one| one.patch(realm)) {
+        if let Value::Object(part) = part {
+            fill_in(&mut whole, part);
+        }
+    }
+    whole
+}
+
+/// Copies the fields and attributes of a patch into a representation, except those for which it has a value.
+pub fn fill_in(representation: &mut JsonObject, patch: JsonObject) {
+    for (name, value) in patch {
+        let own = representation.entry(name).or_insert(Value::Null);
+        match (own, value) {
+            (Value::Object(own), Value::Object(attributes)) => fill_in(own, attributes),
+            (own @ Value::Null, value) => *own = value,
+            _ => {}
+        }
+    }
+}
+
+/// Whether a field or an attribute is on. Attributes are text.
+fn is_on(value: &Value) -> bool {
+    *value == true || value.as_str().is_some_and(|text| text.eq_ignore_ascii_case("true"))
+}
+
+fn seconds(value: &Value) -> i64 {
+    value.as_i64().or_else(|| value.as_str()?.parse().ok()).unwrap_or(0)
+}
+
+/// Turns on an attribute that protects accounts, even if it was turned off.
+fn protection(realm: &Value, key: &str) -> Option<Value> {
+    if is_on(&realm[ATTRIBUTES][key]) {
+        return None;
+    }
+    Some(json!({ATTRIBUTES: {key: "true"}}))
+}
+
+/// Sets an attribute for which the realm has no value of its own.
+fn unless_chosen(realm: &Value, key: &str, value: &str) -> Option<Value> {
+    let own = &realm[ATTRIBUTES][key];
+    if !own.is_null() && *own != "" {
+        return None;
+    }
+    Some(json!({ATTRIBUTES: {key: value}}))
+}
+
+fn password_rules(realm: &Value) -> Option<Value> {
+    let policy = realm["passwordPolicy"].as_str().unwrap_or_default();
+    let entry = |wanted: &str| password::entries(policy).find(|(name, _)| *name == wanted);
+    let number = |argument: Option<&str>| argument?.trim().parse::<i64>().ok();
+
+    let own_length = entry("length").map(|(_, argument)| number(argument).unwrap_or(SUFFICIENT_LENGTH));
+    // A minimum above the policy's maximum would refuse every password.
+    let longest = entry("maxLength").and_then(|(_, argument)| number(argument)).unwrap_or(i64::MAX);
+    if own_length.is_some_and(|length| length >= SUFFICIENT_LENGTH.min(longest)) {
+        return None;
+    }
+
+    let mut rules = vec![format!("length({})", RECOMMENDED_LENGTH.min(longest))];
+    for name in ["notUsername", "notEmail"] {
+        if entry(name).is_none() {
+            rules.push(name.to_owned());
+        }
+    }
+    for (name, argument) in password::entries(policy).filter(|(name, _)| *name != "length") {
+        rules.push(argument.map_or_else(|| name.to_owned(), |argument| format!("{name}({argument})")));
+    }
+
+    let mut patch = unless_chosen(realm, REFUSE_COMMON_PASSWORDS.key, "true").unwrap_or_default();
+    patch["passwordPolicy"] = rules.join(" and ").into();
+    Some(patch)
+}
+
+fn brute_force_detection(realm: &Value) -> Option<Value> {
+    if is_on(&realm["bruteForceProtected"]) {
+        return None;
+    }
+    // A permanent lockout that had no effect so far would let anyone disable an account by guessing.
+    Some(json!({"bruteForceProtected": true, "permanentLockout": false}))
+}
+
+fn verification_links(realm: &Value) -> Option<Value> {
+    if seconds(&realm["actionTokenGeneratedByUserLifespan"]) >= HOUR_IN_SECONDS {
+        return None;
+    }
+    unless_chosen(realm, VERIFICATION_LINK_LIFESPAN.key, &(12 * HOUR_IN_SECONDS).to_string())
+}
+
+/// Stores the kinds of events that are not stored. A kind that is stored already keeps its retention.
+fn stored_events(realm: &Value) -> Option<Value> {
+    let mut patch = Value::Null;
+    if !is_on(&realm["adminEventsEnabled"]) {
+        let retention = THIRTY_DAYS_IN_SECONDS.to_string();
+        patch = unless_chosen(realm, ADMIN_EVENTS_EXPIRATION.key, &retention).unwrap_or_default();
+        patch["adminEventsEnabled"] = true.into();
+    }
+    if !is_on(&realm["eventsEnabled"]) {
+        patch["eventsEnabled"] = true.into();
+        if seconds(&realm["eventsExpiration"]) <= 0 {
+            patch["eventsExpiration"] = THIRTY_DAYS_IN_SECONDS.into();
+        }
+    }
+    (!patch.is_null()).then_some(patch)
+}
+
+fn passkey_name(realm: &Value) -> Option<Value> {
+    let named = Realm {
+        name: realm["realm"].as_str().unwrap_or_default().to_owned(),
+        display_name: realm["displayName"].as_str().map(str::to_owned),
+        ..Realm::default()
+    };
+
+    let mut patch = Value::Null;
+    for kind in WebAuthnPolicyKind::ALL {
+        let key = format!("{}RpEntityName", kind.prefix());
+        let own = realm[&key].as_str().unwrap_or_default();
+        let has_default = own.is_empty() || own == DEFAULT_PASSKEY_NAME;
+        if has_default && own != named.title() {
+            patch[key] = named.title().into();
+        }
+    }
+    (!patch.is_null()).then_some(patch)
+}
+
+fn remember_me(realm: &Value) -> Option<Value> {
+    const LIFESPANS: [(&str, &str); 2] = [
+        ("ssoSessionIdleTimeoutRememberMe", "ssoSessionIdleTimeout"),
+        ("ssoSessionMaxLifespanRememberMe", "ssoSessionMaxLifespan"),
+    ];
+    let is_settled = |(remembered, usual): (&str, &str)| {
+        seconds(&realm[remembered]) > 0 || seconds(&realm[usual]) >= THIRTY_DAYS_IN_SECONDS
+    };
+    if LIFESPANS.into_iter().any(is_settled) {
+        return None;
+    }
+    Some(LIFESPANS.into_iter().map(|(key, _)| (key, THIRTY_DAYS_IN_SECONDS)).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn realm_lacks_nothing_once_it_has_the_patch() {
+        let realm = json!({"realm": "shop"});
+        assert_eq!(missing(&realm), Recommendation::ALL);
+
+        let mut patched = realm.as_object().unwrap().clone();
+        fill_in(&mut patched, patch(&realm, &Recommendation::ALL));
+        assert_eq!(missing(&patched.into()), []);
+    }
+
+    #[test]
+    fn password_rules_are_added_to_the_own_ones_unless_those_set_a_sufficient_length() {
+        for (own, expected) in [
+            ("", Some("length(12) and notUsername and notEmail")),
+            ("digits(2) and length(7)", Some("length(12) and notUsername and notEmail and digits(2)")),
+            ("notEmail(undefined)", Some("length(12) and notUsername and notEmail(undefined)")),
+            ("maxLength(10)", Some("length(10) and notUsername and notEmail and maxLength(10)")),
+            ("length(6) and maxLength(6)", None),
+            ("length", None),
+            ("digits and length(20)", None),
+        ] {
+            let patch = patch(&json!({"passwordPolicy": own}), &[Recommendation::PasswordRules]);
+            assert_eq!(patch.get("passwordPolicy").and_then(Value::as_str), expected, "{own}");
+        }
+    }
+
+    #[test]
+    fn stored_events_keep_their_retention() {
+        let realm = json!({"eventsEnabled": true, "attributes": {"adminEventsExpiration": "31536000"}});
+        let patch = patch(&realm, &[Recommendation::StoredEvents]);
+        assert_eq!(Value::from(patch), json!({"adminEventsEnabled": true}));
+    }
+
+    #[test]
+    fn convenience_that_was_turned_off_is_a_choice_but_a_protection_is_missing() {
+        let realm =
+            json!({"attributes": {OFFER_RECOVERY_CODES.key: "false", ADMIN_PROTECTIONS.key: "false"}});
+        let missing = missing(&realm);
+        assert!(!missing.contains(&Recommendation::RecoveryCodes), "{missing:?}");
+        assert!(missing.contains(&Recommendation::AdminProtections), "{missing:?}");
+    }
+}

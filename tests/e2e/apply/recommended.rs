@@ -1,0 +1,49 @@
+//! `--recommended` adds the settings that a realm lacks, and `apply` lists them otherwise.
+
+use anyhow::{Context as _, Result};
+use keyraft_harness::Keyraft;
+use serde_json::{Value, json};
+
+use super::Tool;
+
+async fn recovery_code_step(keyraft: &Keyraft, realm: &str) -> Result<Value> {
+    let steps =
+        keyraft.read(&format!("/admin/realms/{realm}/authentication/flows/browser/executions")).await?;
+    let mut steps = steps.as_array().into_iter().flatten();
+    let step = steps.find(|step| step["providerId"] == "auth-recovery-authn-code-form").context("no step")?;
+    Ok(step["requirement"].clone())
+}
+
+#[tokio::test]
+async fn new_and_existing_realms_get_the_settings_that_their_file_leaves_open() -> Result<()> {
+    let keyraft = crate::keyraft().await?;
+    let tool = Tool::start(keyraft.url()).await?;
+    let file = |name: &str| json!({"realm": name, "enabled": true, "eventsEnabled": false});
+
+    let plain = tool.settle(&file("plain-first"), &[]).await?;
+    assert!(plain.output.contains("(--recommended adds them): Refuse weak passwords;"), "{}", plain.output);
+    assert_eq!(recovery_code_step(&keyraft, "plain-first").await?, "DISABLED");
+
+    for name in ["plain-first", "recommended-at-once"] {
+        let run = tool.settle(&file(name), &["--recommended"]).await?;
+        assert!(run.output.contains("own token): Keep events for 30 days\n"), "{}", run.output);
+
+        let stored = keyraft.read(&format!("/admin/realms/{name}")).await?;
+        assert_eq!(stored["passwordPolicy"], "length(12) and notUsername and notEmail");
+        assert_eq!([&stored["bruteForceProtected"], &stored["eventsEnabled"]], [true, false]);
+        assert_eq!(stored["attributes"]["keyraft.admin-protections"], "true");
+        assert_eq!(recovery_code_step(&keyraft, name).await?, "ALTERNATIVE");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn realm_to_which_apply_signs_in_gets_no_admin_protections() -> Result<()> {
+    let keyraft = crate::server::fresh_keyraft().await?;
+    let run =
+        Tool::start(keyraft.url()).await?.settle(&json!({"realm": "master"}), &["--recommended"]).await?;
+
+    assert!(run.output.contains("own token): Protect administration\n"), "{}", run.output);
+    assert_eq!(keyraft.read("/admin/realms/master").await?["bruteForceProtected"], true);
+    Ok(())
+}
