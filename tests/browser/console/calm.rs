@@ -37,23 +37,18 @@ async fn form_is_saved_after_the_sign_in_that_it_asks_for() -> Result<()> {
     let Some(browser) = Browser::open(DESKTOP).await? else { return Ok(()) };
     let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &[]).await?;
     let realm = keyraft.realm("acme", json!({"roles": {"realm": [{"id": "old", "name": "old"}]}})).await?;
-    let root = realm.person_with("root", json!({})).await?;
-    let management = keyraft.read(&realm.path("/clients?clientId=realm-management")).await?[0]["id"].clone();
-    let management = management.as_str().unwrap_or_default();
-    let role = keyraft.read(&realm.path(&format!("/clients/{management}/roles/realm-admin"))).await?;
-    let mappings = realm.path(&format!("/users/{}/role-mappings/clients/{management}", root.id));
-    keyraft.admin(http::Method::POST, &mappings, Some(json!([role]))).await?;
+    let base = sign_in(&browser, &keyraft, realm.name()).await?;
 
-    // An impersonated session has never seen a credential, so it is not fresh.
-    let base = sign_in(&browser, &keyraft, "acme").await?;
-    browser.go(&format!("{base}users/{}/impersonate", root.id)).await?;
-    browser.press("#submit").await?;
-    browser.go(&format!("{}/admin/acme/console/acme/roles/old", keyraft.url())).await?;
+    // The clock of a server in its own process cannot be advanced, so the shortest period must really pass.
+    let shortest = json!({"attributes": {"keyraft.console.fresh-sign-in": "60"}});
+    keyraft.admin(http::Method::PATCH, "/admin/realms/master", Some(shortest)).await?;
+    tokio::time::sleep(std::time::Duration::from_mins(1)).await;
+    browser.go(&format!("{base}roles/old")).await?;
     browser.fill("[name=description]", "Typed before the sign-in").await?;
     browser.find("#submit").await?.click().await?;
 
     eventually(async || browser.tab(1).await.map_err(not_yet)).await?;
-    browser.fill("#password", &root.password).await?;
+    browser.fill("#password", &keyraft.administrator().password).await?;
     assert!(keyraft.read(&realm.path("/roles/old")).await?["description"].is_null());
     browser.find("#kc-login").await?.click().await?;
 
