@@ -331,17 +331,10 @@ impl AdminClient {
         json(accepted(response, "POST", "partial-export").await?).await
     }
 
-    /// Whether the administrator signs in to the selected realm.
-    pub fn signs_in_to_selected_realm(&self) -> bool {
-        self.login.realm == self.realm
-    }
-
     /// Whether the administrator signs in to the selected realm as that client or user.
     pub fn signs_in_as(&self, name: &str, is_client: bool) -> bool {
         let login = &self.login;
-        self.signs_in_to_selected_realm()
-            && login.is_client == is_client
-            && login.name.eq_ignore_ascii_case(name)
+        login.realm == self.realm && login.is_client == is_client && login.name.eq_ignore_ascii_case(name)
     }
 }
 

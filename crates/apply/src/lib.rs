@@ -128,7 +128,7 @@ pub async fn apply_all(
         } else {
             result = apply(server, checked, &mut done).await;
         }
-        warn(checked);
+        warn(checked, options);
         if result.is_err() {
             break;
         }
@@ -146,9 +146,7 @@ async fn check(
 ) -> anyhow::Result<Checked> {
     server.select(name_of(&file));
     let current = server.read("").await?;
-    if options.recommended {
-        recommended::add(server, &mut file, current.as_ref());
-    }
+    let added = if options.recommended { recommended::add(&mut file, current.as_ref()) } else { Vec::new() };
     let missing = recommended::missing(&file, current.as_ref());
 
     let scripts = scripts::deployed(server, &file).await;
@@ -159,7 +157,7 @@ async fn check(
         prunes: options.prune,
         sends_secrets: options.send_secrets,
         lifts_blocks: options.lift_blocks,
-        adds_recommended: options.recommended,
+        adds_recovery_codes: added.contains(&Recommendation::RecoveryCodes),
     };
     let exists = current.is_some();
     let mut plan = Plan::default();
@@ -193,7 +191,7 @@ async fn apply(server: &mut AdminClient, checked: &Checked, done: &mut Plan) -> 
     Ok(())
 }
 
-fn warn(checked: &Checked) {
+fn warn(checked: &Checked, options: ApplyOptions) {
     for warning in checked.job.desired.warnings.iter().chain(checked.plan.warnings()) {
         print_error(&format!("warning: {warning}"));
     }
@@ -205,7 +203,7 @@ fn warn(checked: &Checked) {
         print_error(&format!("warning: {placeholder} was not substituted"));
     }
     if !checked.plan.is_empty() {
-        warn_of_missing_recommendations(checked);
+        warn_of_missing_recommendations(checked, options);
         for (title, lines) in [
             ("migrated", &report.migrated),
             ("not supported by Keyraft", &report.unbuilt),
@@ -218,14 +216,14 @@ fn warn(checked: &Checked) {
     }
 }
 
-fn warn_of_missing_recommendations(checked: &Checked) {
+fn warn_of_missing_recommendations(checked: &Checked, options: ApplyOptions) {
     if checked.missing.is_empty() {
         return;
     }
 
     let name = checked.job.desired.name();
-    let remedy = if checked.job.adds_recommended {
-        "the file sets them otherwise, or they would refuse this command's own token"
+    let remedy = if options.recommended {
+        "the file sets them otherwise, or they could stop a tool; set them in the file"
     } else {
         "--recommended adds them"
     };

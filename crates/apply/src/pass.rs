@@ -32,18 +32,18 @@ pub(crate) enum Mode {
 }
 
 /// The input of all passes over one realm.
-#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent options")]
 pub(crate) struct Job {
     pub(crate) desired: Desired,
     pub(crate) preview: ImportPreview,
     pub(crate) prunes: bool,
     pub(crate) sends_secrets: bool,
     pub(crate) lifts_blocks: bool,
-    pub(crate) adds_recommended: bool,
+    pub(crate) adds_recovery_codes: bool,
 }
 
 /// The state of a pass.
-#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent options")]
 pub(crate) struct Pass<'a> {
     pub(crate) server: &'a mut AdminClient,
     pub(crate) realm: &'a Desired,
@@ -52,7 +52,7 @@ pub(crate) struct Pass<'a> {
     pub(crate) prunes: bool,
     pub(crate) sends_secrets: bool,
     pub(crate) lifts_blocks: bool,
-    adds_recommended: bool,
+    adds_recovery_codes: bool,
     pub(crate) plan: &'a mut Plan,
     pub(crate) catalog: Catalog,
     /// The titles and paths of the objects to delete at the end.
@@ -64,7 +64,7 @@ impl<'a> Pass<'a> {
         let realm = &job.desired;
         let preview = &job.preview;
         let catalog = Catalog::default();
-        let Job { prunes, sends_secrets, lifts_blocks, adds_recommended, .. } = *job;
+        let Job { prunes, sends_secrets, lifts_blocks, adds_recovery_codes, .. } = *job;
         Self {
             server,
             realm,
@@ -73,7 +73,7 @@ impl<'a> Pass<'a> {
             prunes,
             sends_secrets,
             lifts_blocks,
-            adds_recommended,
+            adds_recovery_codes,
             plan,
             catalog,
             deletions: Vec::new(),
@@ -126,7 +126,7 @@ impl<'a> Pass<'a> {
         actions::reconcile(self).await?;
         components::reconcile(self).await?;
         settings::reconcile(self).await?;
-        if self.adds_recommended && self.mode != Mode::Describe {
+        if self.adds_recovery_codes && self.mode != Mode::Describe {
             Box::pin(recommended::accept_recovery_codes(self)).await?;
         }
         Box::pin(endpoints::webhooks(self)).await?;

@@ -2,13 +2,11 @@
 
 use http::Method;
 use keyraft_management::recommended::{self, Recommendation};
-use keyraft_model::realm_attribute::OFFER_RECOVERY_CODES;
 use keyraft_realm::flows::providers::{self, Authenticator};
 use keyraft_transfer::realm_data::Representation;
 use serde_json::{Value, json};
 
 use super::{diff, flows, objects::ExecutionInfo, pass::Pass, settings};
-use crate::admin_client::AdminClient;
 
 /// Returns the settings that the realm has once the file is applied. `current` has its settings, if it exists.
 fn resulting(file: &Representation, current: Option<&Value>) -> Value {
@@ -23,34 +21,48 @@ pub(crate) fn missing(file: &Representation, current: Option<&Value>) -> Vec<Rec
     recommended::missing(&resulting(file, current))
 }
 
-/// Adds the recommended settings that the realm lacks to a file. A value that the file sets itself stays.
-pub(crate) fn add(server: &AdminClient, file: &mut Representation, current: Option<&Value>) {
-    let mut wanted = Recommendation::ALL.to_vec();
-    // They would refuse the token with which the rest of the file is to be applied.
-    if server.signs_in_to_selected_realm() {
-        wanted.retain(|one| *one != Recommendation::AdminProtections);
+/// Adds the recommendations that the realm lacks to a file, and returns them.
+///
+/// One of whose settings the file has a value is left out whole. So are the admin protections in an existing realm,
+/// where they could refuse this command or another tool.
+pub(crate) fn add(file: &mut Representation, current: Option<&Value>) -> Vec<Recommendation> {
+    let realm = resulting(file, current);
+    let mut added = recommended::missing(&realm);
+    added.retain(|one| !recommended::overlaps(file, &recommended::patch(&realm, &[*one])));
+    if current.is_some() {
+        added.retain(|one| *one != Recommendation::AdminProtections);
     }
 
-    let patch = recommended::patch(&resulting(file, current), &wanted);
-    recommended::fill_in(file, patch);
+    recommended::fill_in(file, recommended::patch(&realm, &added));
+    added
 }
 
-/// Turns on the browser flow's step for recovery codes if the realm offers them, unless the file defines that flow.
+/// Turns on the browser flow's step for recovery codes, unless the file defines that flow.
 pub(crate) async fn accept_recovery_codes(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let realm = settings::effective(pass).await?.json;
     let Some(alias) = realm["browserFlow"].as_str() else { return Ok(()) };
     let is_in_file = pass.realm.file.authentication_flows.iter().any(|flow| flow.alias == alias);
-    if is_in_file || realm["attributes"][OFFER_RECOVERY_CODES.key] != "true" {
+    if is_in_file {
         return Ok(());
     }
 
     let path = flows::steps_path(alias);
     let steps: Option<Vec<ExecutionInfo>> = pass.read(&path).await?;
-    let is_off = |step: &&ExecutionInfo| {
+    let is_off = |step: &ExecutionInfo| {
         step.provider_id == providers::id_of(Authenticator::RecoveryCodeForm)
             && step.requirement == "DISABLED"
     };
-    let Some(step) = steps.iter().flatten().find(is_off) else { return Ok(()) };
+    let steps = steps.unwrap_or_default();
+    let Some(position) = steps.iter().position(is_off) else { return Ok(()) };
+    let step = &steps[position];
+
+    // An alternative runs only among alternatives. The list is flat, and a sub-flow's steps have a higher level.
+    let is_in_same_flow = |other: &&ExecutionInfo| other.level >= step.level;
+    let before = steps[..position].iter().rev().take_while(is_in_same_flow);
+    let after = steps[position..].iter().take_while(is_in_same_flow);
+    if !before.chain(after).any(|other| other.level == step.level && other.requirement == "ALTERNATIVE") {
+        return Ok(());
+    }
 
     if !pass.is_new() {
         pass.plan.change(&format!("flow {alias}"), &["accepts recovery codes".to_owned()]);

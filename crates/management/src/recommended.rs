@@ -11,7 +11,7 @@ use keyraft_model::{
         VERIFICATION_LINK_LIFESPAN,
     },
 };
-use keyraft_realm::policies::password;
+use keyraft_realm::{policies::password, settings::realm::default_settings};
 use serde_json::{Value, json};
 
 /// The name under which a realm with Keycloak's defaults registers passkeys and security keys.
@@ -81,7 +81,7 @@ impl Recommendation {
             Self::RecoveryCodes => OFFER_RECOVERY_CODES.label,
             Self::AccountChangesEmail => ACCOUNT_CHANGES_EMAIL.label,
             Self::VerificationLinks => "Let verification links last 12 hours",
-            Self::StoredEvents => "Keep events for 30 days",
+            Self::StoredEvents => "Store events",
             Self::PasskeyName => "Name passkeys after the realm",
             Self::RememberMe => "Remember users for 30 days",
         }
@@ -93,7 +93,9 @@ impl Recommendation {
             Self::PasswordRules => {
                 "A new password has at least 12 characters, and is not easy to guess, the username or the email address."
             }
-            Self::BruteForceDetection => "Repeated wrong passwords lock an account for a while.",
+            Self::BruteForceDetection => {
+                "Repeated wrong passwords lock an account for a while, and never permanently."
+            }
             Self::AdminProtections => {
                 "Only clients with the client scope kc-admin-api can call the admin API."
             }
@@ -104,14 +106,14 @@ impl Recommendation {
                 "Once a flow asks a user for a security key, their password alone gets no token."
             }
             Self::RecoveryCodes => {
-                "Users who set up a second factor can save codes for the day they lose it. The browser flow accepts them."
+                "Users who set up a second factor can save codes for the day they lose it. The browser flow's step for them is turned on."
             }
             Self::AccountChangesEmail => {
                 "With a mail server, users hear of a new password, factor or address."
             }
             Self::VerificationLinks => "With \"Verify email address\" on, users may open the email later.",
             Self::StoredEvents => {
-                "Sign-ins and administrators' changes are stored. Older events are deleted."
+                "Sign-ins and administrators' changes are stored. They are deleted after 30 days, unless the realm has a time of its own."
             }
             Self::PasskeyName => {
                 "Password managers no longer show the name keycloak. Existing keys keep working."
@@ -172,6 +174,14 @@ pub fn fill_in(representation: &mut JsonObject, patch: JsonObject) {
     }
 }
 
+/// Whether a representation has a value for any field or attribute of a patch.
+pub fn overlaps(representation: &JsonObject, patch: &JsonObject) -> bool {
+    patch.iter().any(|(name, value)| match (representation.get(name), value) {
+        (Some(Value::Object(own)), Value::Object(attributes)) => overlaps(own, attributes),
+        (own, _) => own.is_some_and(|own| !own.is_null()),
+    })
+}
+
 /// Whether a field or an attribute is on. Attributes are text.
 fn is_on(value: &Value) -> bool {
     *value == true || value.as_str().is_some_and(|text| text.eq_ignore_ascii_case("true"))
@@ -179,6 +189,12 @@ fn is_on(value: &Value) -> bool {
 
 fn seconds(value: &Value) -> i64 {
     value.as_i64().or_else(|| value.as_str()?.parse().ok()).unwrap_or(0)
+}
+
+/// Whether a realm has chosen a time other than Keycloak's default. No recommendation lengthens such a time.
+fn has_own_time(realm: &Value, field: &str) -> bool {
+    let own = seconds(&realm[field]);
+    own > 0 && own != default_settings().get(field).map_or(0, seconds)
 }
 
 /// Turns on an attribute that protects accounts, even if it was turned off.
@@ -229,12 +245,17 @@ fn brute_force_detection(realm: &Value) -> Option<Value> {
     if is_on(&realm["bruteForceProtected"]) {
         return None;
     }
+
+    let mut patch = json!({"bruteForceProtected": true});
     // A permanent lockout that had no effect so far would let anyone disable an account by guessing.
-    Some(json!({"bruteForceProtected": true, "permanentLockout": false}))
+    if is_on(&realm["permanentLockout"]) {
+        patch["permanentLockout"] = false.into();
+    }
+    Some(patch)
 }
 
 fn verification_links(realm: &Value) -> Option<Value> {
-    if seconds(&realm["actionTokenGeneratedByUserLifespan"]) >= HOUR_IN_SECONDS {
+    if has_own_time(realm, "actionTokenGeneratedByUserLifespan") {
         return None;
     }
     unless_chosen(realm, VERIFICATION_LINK_LIFESPAN.key, &(12 * HOUR_IN_SECONDS).to_string())
@@ -260,7 +281,8 @@ fn stored_events(realm: &Value) -> Option<Value> {
 fn passkey_name(realm: &Value) -> Option<Value> {
     let named = Realm {
         name: realm["realm"].as_str().unwrap_or_default().to_owned(),
-        display_name: realm["displayName"].as_str().map(str::to_owned),
+        // A password manager could not resolve a message key.
+        display_name: realm["displayName"].as_str().filter(|name| !name.contains("${")).map(str::to_owned),
         ..Realm::default()
     };
 
@@ -281,9 +303,8 @@ fn remember_me(realm: &Value) -> Option<Value> {
         ("ssoSessionIdleTimeoutRememberMe", "ssoSessionIdleTimeout"),
         ("ssoSessionMaxLifespanRememberMe", "ssoSessionMaxLifespan"),
     ];
-    let is_settled = |(remembered, usual): (&str, &str)| {
-        seconds(&realm[remembered]) > 0 || seconds(&realm[usual]) >= THIRTY_DAYS_IN_SECONDS
-    };
+    let is_settled =
+        |(remembered, usual): (&str, &str)| has_own_time(realm, remembered) || has_own_time(realm, usual);
     if LIFESPANS.into_iter().any(is_settled) {
         return None;
     }
@@ -318,6 +339,16 @@ mod tests {
             let patch = patch(&json!({"passwordPolicy": own}), &[Recommendation::PasswordRules]);
             assert_eq!(patch.get("passwordPolicy").and_then(Value::as_str), expected, "{own}");
         }
+    }
+
+    #[test]
+    fn time_that_a_realm_has_chosen_is_not_lengthened() {
+        let wanted = [Recommendation::RememberMe, Recommendation::VerificationLinks];
+        let strict = json!({"ssoSessionIdleTimeout": 300, "actionTokenGeneratedByUserLifespan": 60});
+        assert_eq!(patch(&strict, &wanted), JsonObject::new());
+
+        let missing = missing(&default_settings().clone().into());
+        assert!(wanted.iter().all(|one| missing.contains(one)), "{missing:?}");
     }
 
     #[test]

@@ -44,6 +44,9 @@ pub const PWNED_REQUIRED: &str = "required";
 /// The value of [`KEYCLOAK_RELEASE`] in a realm that comes from that release or a newer one.
 pub const KEYCLOAK_26_8: &str = "26.8";
 
+/// The lowest value of [`CONSOLE_FRESH_SIGN_IN`], in seconds.
+pub const SHORTEST_FRESH_SIGN_IN: i64 = 60;
+
 const fn link_lifespan(key: &'static str, label: &'static str) -> Number {
     Setting::seconds(key, label)
         .help("If it is empty, the lifespan of links that users ask for applies.")
@@ -86,7 +89,7 @@ declare!(
     pub const CONSOLE_FRESH_SIGN_IN: Setting<i64> =
         Setting::seconds("keyraft.console.fresh-sign-in", "Ask to sign in again after")
             .help("After this time, the administrators who sign in to this realm confirm a dangerous change by a new sign-in.")
-            .within(60, 86_400)
+            .within(SHORTEST_FRESH_SIGN_IN, 86_400)
             .or(900);
     pub const EMAIL_CHANGE_LINK_LIFESPAN: Number =
         link_lifespan("actionTokenGeneratedByUserLifespan.update-email", "Email change link lifespan");

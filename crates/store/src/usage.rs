@@ -1,5 +1,7 @@
 //! Stores the daily totals of sign-ins, and counts the users who signed in recently.
 
+use std::collections::BTreeMap;
+
 use keyraft_model::{RealmId, UnixMs};
 
 use crate::{Db, Error, ReadSource, Tx, revisions, source::args, sql::statements};
@@ -11,9 +13,8 @@ statements! {
     DAYS = "SELECT at_ms, CAST(sum(sign_ins) AS BIGINT), CAST(sum(failures) AS BIGINT) FROM usage_day \
             WHERE realm_id = $1 AND at_ms >= $2 GROUP BY at_ms ORDER BY at_ms";
     /// Reads the rows of `sessions::sign_ins`. `0` is the character after the slash.
-    ACTIVE_USERS = "SELECT count(CASE WHEN ver >= $2 THEN 1 END), count(CASE WHEN ver >= $3 THEN 1 END), \
-                    count(CASE WHEN ver >= $4 THEN 1 END) FROM server_state WHERE doc = $1 \
-                    AND name >= ('sign-in/' || $1 || '/') AND name < ('sign-in/' || $1 || '0')";
+    ACTIVE_USERS = "SELECT ver - ver % 86400000, count(*) FROM server_state WHERE doc = $1 AND ver >= $2 \
+                    AND name >= ('sign-in/' || $1 || '/') AND name < ('sign-in/' || $1 || '0') GROUP BY 1";
     DELETE_BEFORE = "DELETE FROM usage_day WHERE (realm_id, id) IN (SELECT realm_id, id FROM usage_day \
                      WHERE at_ms >= $1 AND at_ms < $2 ORDER BY at_ms LIMIT $3) RETURNING at_ms";
 }
@@ -48,15 +49,14 @@ pub async fn days(on: &impl ReadSource, realm: &RealmId, from: UnixMs) -> Result
         .collect()
 }
 
-/// Counts the users whose last sign-in is at or after each of three times. It reads a row for each user who has signed in.
+/// Counts the users by the day of their last sign-in, from `from` on. It reads a row for each user who has signed in.
 pub async fn active_users(
     on: &impl ReadSource,
     realm: &RealmId,
-    since: [UnixMs; 3],
-) -> Result<[i64; 3], Error> {
-    let args = args![realm.as_str(), since[0].0, since[1].0, since[2].0];
-    let Some(row) = on.row(ACTIVE_USERS, args).await? else { return Ok([0; 3]) };
-    Ok([row.int(ACTIVE_USERS, 0)?, row.int(ACTIVE_USERS, 1)?, row.int(ACTIVE_USERS, 2)?])
+    from: UnixMs,
+) -> Result<BTreeMap<UnixMs, i64>, Error> {
+    let rows = on.rows(ACTIVE_USERS, args![realm.as_str(), from.0]).await?;
+    rows.iter().map(|row| Ok((UnixMs(row.int(ACTIVE_USERS, 0)?), row.int(ACTIVE_USERS, 1)?))).collect()
 }
 
 /// Deletes the totals of all realms for the days that begin before `before`, and returns the number of rows.

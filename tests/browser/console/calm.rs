@@ -47,6 +47,14 @@ async fn form_is_saved_after_the_sign_in_that_it_asks_for() -> Result<()> {
     browser.fill("[name=description]", "Typed before the sign-in").await?;
     browser.find("#submit").await?.click().await?;
 
+    // Neither the sign-in of another user nor one that another tab asked for submits the form.
+    let announce = "const channel = new BroadcastChannel('sign-in /admin/master');
+        channel.postMessage({tab: 'other', user: document.body.dataset.user, seconds: 60, token: 'other'});
+        channel.postMessage({tab: 'other', user: 'other', seconds: 60, token: 'other'})";
+    browser.run(announce).await?;
+    holds(&browser, "document.querySelector('dialog[open] .wrong')?.innerText.startsWith('Another user')")
+        .await?;
+
     eventually(async || browser.tab(1).await.map_err(not_yet)).await?;
     browser.fill("#password", &keyraft.administrator().password).await?;
     assert!(keyraft.read(&realm.path("/roles/old")).await?["description"].is_null());
@@ -90,7 +98,7 @@ async fn event_types_are_searched_and_a_chart_is_read_by_keyboard() -> Result<()
     browser.go(&format!("{base}settings/events#setting-enabledEventTypes")).await?;
     browser.fill("[type=search]", "logout error").await?;
     let shown = "[...document.querySelectorAll('.long label')].filter(label => label.checkVisibility())";
-    holds(&browser, &format!("{shown}.map(label => label.innerText).join() === 'LOGOUT_ERROR'")).await?;
+    holds(&browser, &format!("{shown}.map(label => label.control.value).join() === 'LOGOUT_ERROR'")).await?;
 
     browser.go(&format!("{base}events/usage")).await?;
     browser.run("document.querySelector('.chart').focus()").await?;

@@ -26,24 +26,33 @@ async fn new_and_existing_realms_get_the_settings_that_their_file_leaves_open() 
 
     for name in ["plain-first", "recommended-at-once"] {
         let run = tool.settle(&file(name), &["--recommended"]).await?;
-        assert!(run.output.contains("own token): Keep events for 30 days\n"), "{}", run.output);
+        let is_new = name == "recommended-at-once";
+        let lacking = if is_new { "Store events" } else { "Protect administration; Store events" };
+        assert!(run.output.contains(&format!("in the file): {lacking}\n")), "{}", run.output);
 
         let stored = keyraft.read(&format!("/admin/realms/{name}")).await?;
         assert_eq!(stored["passwordPolicy"], "length(12) and notUsername and notEmail");
         assert_eq!([&stored["bruteForceProtected"], &stored["eventsEnabled"]], [true, false]);
-        assert_eq!(stored["attributes"]["keyraft.admin-protections"], "true");
+        assert!(stored["eventsExpiration"].is_null(), "a declined recommendation had an effect");
+        assert_eq!(stored["attributes"]["keyraft.admin-protections"] == "true", is_new);
         assert_eq!(recovery_code_step(&keyraft, name).await?, "ALTERNATIVE");
     }
     Ok(())
 }
 
 #[tokio::test]
-async fn realm_to_which_apply_signs_in_gets_no_admin_protections() -> Result<()> {
-    let keyraft = crate::server::fresh_keyraft().await?;
-    let run =
-        Tool::start(keyraft.url()).await?.settle(&json!({"realm": "master"}), &["--recommended"]).await?;
+async fn recovery_code_step_stays_off_beside_a_required_second_factor() -> Result<()> {
+    let keyraft = crate::keyraft().await?;
+    let realm = keyraft.realm("required-otp", json!({})).await?;
+    let path = realm.path("/authentication/flows/browser/executions");
+    let steps = keyraft.read(&path).await?;
+    let otp = steps.as_array().into_iter().flatten().find(|step| step["providerId"] == "auth-otp-form");
+    let mut otp = otp.context("no step")?.clone();
+    otp["requirement"] = "REQUIRED".into();
+    keyraft.admin(http::Method::PUT, &path, Some(otp)).await?;
 
-    assert!(run.output.contains("own token): Protect administration\n"), "{}", run.output);
-    assert_eq!(keyraft.read("/admin/realms/master").await?["bruteForceProtected"], true);
+    Tool::start(keyraft.url()).await?.settle(&json!({"realm": realm.name()}), &["--recommended"]).await?;
+
+    assert_eq!(recovery_code_step(&keyraft, realm.name()).await?, "DISABLED");
     Ok(())
 }

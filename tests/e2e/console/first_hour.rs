@@ -61,8 +61,12 @@ async fn only_a_holder_of_every_admin_role_adds_an_administrator() -> Result<()>
     let mut lesser = Console::as_user(&realm, &lesser).await?;
     assert_eq!(lesser.get("users/new-administrator").await?.status(), 403);
 
+    let mut console = Console::of(&realm).await?;
+    let short = [("username", "ada"), ("password", "tulip")];
+    assert_eq!(console.try_submit("users/new-administrator", &short).await?.status(), 400);
+
     let fields = [("username", "ada"), ("password", "tulip-field-47")];
-    Console::of(&realm).await?.submit("users/new-administrator", &fields).await?;
+    console.submit("users/new-administrator", &fields).await?;
     let id = keyraft.read(&realm.path("/users?username=ada")).await?[0]["id"].clone();
     let mappings =
         keyraft.read(&realm.path(&format!("/users/{}/role-mappings", id.as_str().context("no id")?))).await?;
@@ -101,6 +105,15 @@ async fn recommended_settings_keep_stricter_values_and_spare_a_tool_unless_asked
 }
 
 #[tokio::test]
+async fn admin_protections_are_not_ticked_in_a_realm_with_fine_grained_permissions() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("recommended-fine", json!({"adminPermissionsEnabled": true})).await?;
+    let page = Console::of(&realm).await?.open(RECOMMENDED).await?;
+    assert!(page.has("[name=AdminProtections]:not([checked])") && page.has("[name=StoredEvents][checked]"));
+    Ok(())
+}
+
+#[tokio::test]
 async fn period_of_a_fresh_sign_in_is_set_by_the_administrators_own_realm() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let settings = json!({"attributes": {"keyraft.console.fresh-sign-in": "3600"}});
@@ -108,7 +121,13 @@ async fn period_of_a_fresh_sign_in_is_set_by_the_administrators_own_realm() -> R
     let mut own = Console::as_user(&realm, &administrator(&realm, "root", &["realm-admin"]).await?).await?;
     let mut of_master = Console::sign_in(&realm, "master", &keyraft.administrator()).await?;
 
-    keyraft.advance(Duration::from_mins(20)).await?;
+    let strict = json!({"attributes": {"keyraft.console.fresh-sign-in": "30"}});
+    let mut of_strict = Console::of(&keyraft.realm("strict", strict).await?).await?;
+
+    keyraft.advance(Duration::from_mins(2)).await?;
+    assert!(of_strict.get("confirmed").await?.has("#kc-login"));
+
+    keyraft.advance(Duration::from_mins(18)).await?;
 
     assert!(own.get("confirmed").await?.has("#confirmed"));
     assert!(of_master.get("confirmed").await?.has("#kc-login"));

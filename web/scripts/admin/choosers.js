@@ -9,10 +9,14 @@
     fieldOf(id).dispatchEvent(new Event("input", { bubbles: true }));
   };
 
-  const showColours = () => {
-    for (const palette of document.querySelectorAll("input")) {
-      const typed = palette.type === "color" ? fieldOf(palette.dataset.chooses).value : "";
-      if (/^#[\da-f]{6}$/i.test(typed)) palette.value = typed;
+  /** Lets each calendar and palette show what its field holds. */
+  const follow = () => {
+    for (const chooser of document.querySelectorAll("input")) {
+      if (!chooser.dataset.chooses) continue;
+      const pattern = chooser.type === "color" ? /^#[\da-f]{6}$/i : /^[\d-]{10} \d\d:\d\d/;
+      const shown = fieldOf(chooser.dataset.chooses).value.match(pattern)?.[0].replace(" ", "T");
+      if (shown && shown !== chooser.value) chooser.value = shown;
+      chooser.classList.toggle("unset", !shown);
     }
   };
 
@@ -55,7 +59,7 @@
     if (!(target instanceof HTMLInputElement)) return;
     if (target.dataset.narrows) narrow(target);
     else if (target.dataset.chooses) fill(target.dataset.chooses, target.value.replace("T", " "));
-    else showColours();
+    else follow();
   });
 
   // Enter would submit the form around the search field.
@@ -75,5 +79,5 @@
     target.value = "";
   });
 
-  showColours();
+  follow();
 }

@@ -5,7 +5,8 @@
   const edit = document.querySelector("form[data-edit]");
   // The preview beside the form follows the typing, so the server need not show it again before it saves.
   edit?.append(Object.assign(document.createElement("input"), { type: "hidden", name: "_reviewed", value: "live" }));
-  edit?.addEventListener("input", () => (hasChanges = true));
+  // A control without a name, such as the search in a list, changes nothing by itself.
+  edit?.addEventListener("input", ({ target }) => (hasChanges ||= target instanceof Element && target.hasAttribute("name")));
   edit?.addEventListener("submit", () => (hasChanges = false));
   edit?.querySelector("[data-discard]")?.addEventListener("click", () => (hasChanges = false));
   edit?.addEventListener("htmx:afterSettle", () => {

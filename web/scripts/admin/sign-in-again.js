@@ -16,11 +16,15 @@
   let submitWaitingForm;
   let isResubmitting = false;
 
-  const openWindow = () => open(`${document.body.dataset.base}confirmed`, "sign-in-again", "width=520,height=720");
+  // Every tab hears of a sign-in, but only the one that asked for it may submit its form.
+  const thisTab = Math.random().toString(36).slice(2);
+  const { base, user } = document.body.dataset;
+  const openWindow = () => open(`${base}confirmed?tab=${thisTab}`, "sign-in-again", "width=520,height=720");
 
   if (document.getElementById("confirmed")) {
     // If the earlier session had ended, the waiting form also needs the CSRF token of the new one.
-    channel.postMessage({ seconds: freshSeconds, token: document.querySelector(TOKEN)?.getAttribute("value") });
+    const token = document.querySelector(TOKEN)?.getAttribute("value");
+    channel.postMessage({ tab: new URLSearchParams(location.search).get("tab"), user, seconds: freshSeconds, token });
     close();
   }
 
@@ -45,13 +49,18 @@
 
     dialog.querySelector(".primary")?.addEventListener("click", openWindow);
 
-    channel.addEventListener("message", ({ data: { seconds, token } }) => {
-      freshUntil = endOf(seconds);
-      if (!dialog.open) return;
+    channel.addEventListener("message", ({ data: signIn }) => {
+      const problem = /** @type {HTMLElement} */ (dialog.querySelector(".wrong"));
+      problem.textContent = signIn.user === user ? "" : "Another user has signed in, so nothing was saved.";
+      if (signIn.user !== user) return;
+
+      // A form that holds the token of an ended session must still ask, to get the new one.
+      if (signIn.token === document.querySelector(TOKEN)?.getAttribute("value")) freshUntil = endOf(signIn.seconds);
+      if (!dialog.open || signIn.tab !== thisTab) return;
 
       dialog.close();
       isResubmitting = true;
-      submitWaitingForm?.(token);
+      submitWaitingForm?.(signIn.token);
       isResubmitting = false;
     });
   }

@@ -36,6 +36,8 @@ struct Layout<'a> {
     csrf_token: String,
     /// The seconds for which the sign-in still allows dangerous acts.
     fresh_seconds: i64,
+    /// The id of the signed-in user.
+    user: &'a str,
     /// The zone in which the page's times are written; `None` if loading the page again would repeat a submission.
     zone: Option<&'a str>,
 }
@@ -43,7 +45,17 @@ struct Layout<'a> {
 impl<'a> Layout<'a> {
     fn without_navigation(page: &'a Page, realm: &'a RealmView, root: &'a str) -> Self {
         let csrf_token = String::new();
-        Self { page, realm, root, navigation: None, message: None, csrf_token, fresh_seconds: 0, zone: None }
+        Self {
+            page,
+            realm,
+            root,
+            navigation: None,
+            message: None,
+            csrf_token,
+            fresh_seconds: 0,
+            user: "",
+            zone: None,
+        }
     }
 
     /// The page, the realm and the product, without repeating a name.
@@ -73,6 +85,7 @@ pub(super) fn render(cx: &Context, page: &Page, message: Option<String>) -> Resp
         message,
         csrf_token: csrf::token(&cx.session.ticket.csrf),
         fresh_seconds: cx.session.fresh_for().0 / 1_000,
+        user: cx.principal().user.user.id.as_str(),
         zone: cx.posted.is_none().then(|| cx.zone.name()),
     };
     layout.respond()

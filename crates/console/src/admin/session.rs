@@ -7,7 +7,10 @@ use std::sync::Arc;
 
 use keyraft_core::{Core, Error, RealmView, auth::admission::AdmissionPath};
 pub(super) use keyraft_management::console_lockout::CONSOLE_CLIENT as CLIENT;
-use keyraft_model::{DurationMs, HasSettings as _, UnixMs, realm_attribute::CONSOLE_FRESH_SIGN_IN};
+use keyraft_model::{
+    DurationMs, HasSettings as _, UnixMs,
+    realm_attribute::{CONSOLE_FRESH_SIGN_IN, SHORTEST_FRESH_SIGN_IN},
+};
 use keyraft_oidc::{Oidc, local_client};
 use keyraft_realm::admin_roles::Principal;
 use keyraft_web::{
@@ -97,7 +100,14 @@ impl Session {
     /// The time after a sign-in during which dangerous acts are allowed. The administrator's own realm sets it, so that
     /// the administrator of another realm cannot extend it for those of `master`.
     pub(super) fn fresh_period_seconds(&self) -> i64 {
-        self.principal.realm.setting(CONSOLE_FRESH_SIGN_IN)
+        let realm = &self.principal.realm;
+        // The admin API stores any text. A time below the minimum must not fall back to the longer default.
+        let stored =
+            realm.attribute(CONSOLE_FRESH_SIGN_IN.key).and_then(|text| text.trim().parse::<i64>().ok());
+        if stored.is_some_and(|seconds| seconds < SHORTEST_FRESH_SIGN_IN) {
+            return SHORTEST_FRESH_SIGN_IN;
+        }
+        realm.setting(CONSOLE_FRESH_SIGN_IN)
     }
 }
 

@@ -209,6 +209,11 @@ impl Core {
         }))
     }
 
+    /// Whether fine-grained permissions of either version are in force in a realm.
+    pub async fn has_admin_policies(&self, realm: &RealmView) -> Result<bool, Error> {
+        Ok(self.admin_policies(realm).await?.is_some())
+    }
+
     /// Returns the resource server that holds the permissions in force in a realm, with their version.
     pub(super) async fn admin_policies(
         &self,

@@ -1,5 +1,7 @@
 //! Sums a realm's daily totals of sign-ins, and counts its active users.
 
+use std::collections::BTreeMap;
+
 use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, AdminResource},
@@ -37,6 +39,8 @@ pub struct Usage {
     pub days: Vec<DailyTotal>,
     /// The totals of each of [`PERIODS`].
     pub periods: Vec<UsagePeriod>,
+    /// The number of users whose last sign-in was on a day, for the days that have any.
+    pub last_sign_ins: BTreeMap<UnixMs, i64>,
 }
 
 impl Administration<'_> {
@@ -46,21 +50,23 @@ impl Administration<'_> {
         self.write_usage().await?;
         let today = start_of_day(self.now().await?);
         let first_of = |days: u8| UnixMs(today.0 - i64::from(days - 1) * DAY.0);
-        let starts = PERIODS.map(first_of);
-        let stored = usage::days(&self.store, &realm.id, starts[2]).await?;
-        let active = usage::active_users(&self.store, &realm.id, starts).await?;
+        let start = first_of(PERIODS[2]);
+        let stored = usage::days(&self.store, &realm.id, start).await?;
+        let last_sign_ins = usage::active_users(&self.store, &realm.id, start).await?;
         let of_day = |day| {
             let found = stored.iter().find(|total| total.day == day);
             found.copied().unwrap_or(DailyTotal { day, ..DailyTotal::default() })
         };
-        let period = |(days, active_users)| {
+        let period = |days| {
+            let active_users = last_sign_ins.range(first_of(days)..).map(|(_, users)| users).sum();
             let within = || stored.iter().filter(|total| total.day >= first_of(days));
             let sign_ins = within().map(|total| total.sign_ins).sum();
             UsagePeriod { days, sign_ins, failures: within().map(|total| total.failures).sum(), active_users }
         };
         Ok(Usage {
             days: (1..=PERIODS[2]).rev().map(first_of).map(of_day).collect(),
-            periods: PERIODS.into_iter().zip(active).map(period).collect(),
+            periods: PERIODS.into_iter().map(period).collect(),
+            last_sign_ins,
         })
     }
 }

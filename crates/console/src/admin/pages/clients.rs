@@ -143,6 +143,9 @@ pub(super) async fn frame(cx: &Context, view: &ClientView) -> Result<Page, Error
     let scopes = client.default_client_scopes.len() + client.optional_client_scopes.len();
     let notice = is_management.then_some("This client holds admin roles, so it is read-only.");
     let signs_in = is_oidc && client.standard_flow_enabled && !client.bearer_only;
+    let is_confidential = is_oidc && !client.public_client && !client.bearer_only;
+    let may_have_service_account =
+        client.service_accounts_enabled || is_confidential && !is_built_in(&client.client_id);
     let has_authorization = authorization::has_tab(cx, client, is_management);
     let credentials = link("Credentials", "/credentials");
     let keys = link("Keys", "/keys");
@@ -169,7 +172,7 @@ pub(super) async fn frame(cx: &Context, view: &ClientView) -> Result<Page, Error
             "Roles and access",
             [
                 link("Roles", "/roles").count(cx.realm.roles.count_of(Some(&client.id))),
-                link("Service account", "/service-account").only_if(client.service_accounts_enabled),
+                link("Service account", "/service-account").only_if(may_have_service_account),
                 link("Authorization", "/authorization").only_if(has_authorization),
                 management::tab(cx, &client_path(client, "")),
                 link("Agents", "/agents").only_if(is_oidc && !is_management),

@@ -2,7 +2,7 @@
 
 mod filter;
 mod sentence;
-mod types;
+pub(super) mod types;
 pub(super) mod usage;
 
 use keyraft_core::services::events::{StoredEvent, represent};

@@ -9,6 +9,7 @@ mod unusable;
 
 use keyraft_cluster::session::SessionKind;
 use keyraft_management::{AdministrationExt as _, events::AdminFilter};
+use keyraft_realm::admin_roles::MASTER;
 
 use super::{events::Names, organizations, sessions};
 use crate::admin::{history, navigation, prelude::*};
@@ -38,7 +39,11 @@ async fn show(cx: Context) -> Result<Page, Error> {
     let next_step = next_step::section(&cx, online.is_some_and(|online| online.count > 0)).await?;
     let page = Page::new(&cx.realm.name, active.unwrap_or_default() + &needs)
         .crumb(cx.link("Realms", "realms"))
-        .action(cx.link("Add a client", "clients/new").primary().only_if(next_step.is_none()))
+        .action(
+            cx.link("Add a client", "clients/new")
+                .primary()
+                .only_if(next_step.is_none() && cx.realm.name != MASTER),
+        )
         .with_all(next_step)
         .with_all(attention::section(&cx, findings));
     let activity = activity::load(&cx).await?;

@@ -180,7 +180,9 @@ async fn list(cx: Context) -> Result<Page, Error> {
         let purpose = "An identity provider is a service at which users already have an account, such as a \
             partner company or a public service.";
         let empty = Empty::new(purpose, add, ApiCall::new("POST", API).json(&body).command(&cx));
-        return Ok(Page::new("Identity providers", "This realm has no identity provider.").with(empty));
+        return Ok(Page::new("Identity providers", "This realm has no identity provider.")
+            .action(directories(&cx))
+            .with(empty));
     }
     let lede = count(all.len(), "identity provider.", "identity providers.");
     let found = all
@@ -197,9 +199,15 @@ async fn list(cx: Context) -> Result<Page, Error> {
     };
     let columns = [Column::new("Alias"), Column::secondary("Type"), Column::new("State")];
     Ok(Page::new("Identity providers", lede)
+        .action(directories(&cx))
         .action(add.primary())
         .with(Filters::new(&cx).search("Alias"))
         .with(Table::new("Identity providers", columns).rows(all.into_iter().map(row)).pager(pager)))
+}
+
+/// Leads those who look for a directory here to its page.
+fn directories(cx: &Context) -> Link {
+    cx.link("LDAP or Active Directory", "user-federation").button()
 }
 
 async fn settings(cx: Context) -> Result<Reply, Error> {

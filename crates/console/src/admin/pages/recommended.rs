@@ -93,6 +93,11 @@ async fn refused_tools(cx: &Context) -> Result<Option<String>, Error> {
         return Ok(Some("You may not view which clients lack it.".to_owned()));
     }
 
+    if cx.core.has_admin_policies(&cx.realm).await? {
+        let warning = "This would stop any tool that has fine-grained permissions and lacks that scope.";
+        return Ok(Some(warning.to_owned()));
+    }
+
     let mut refused = cx.core.admin().list_refused_admin_clients(&cx.actor, &cx.realm).await?;
     refused.retain(|client| client.is_administrator);
     let Some(first) = refused.first() else { return Ok(None) };

@@ -1,11 +1,14 @@
-//! A bar chart of sign-ins.
+//! A bar chart of sign-ins or active users.
 
 use askama::Template;
 
-use super::number;
+use super::{count, number};
 
 /// The height of the highest bar, in the units of the chart's `viewBox`.
 const HEIGHT: i64 = 100;
+
+/// The class and the text of each entry of a legend.
+type Legend = &'static [(&'static str, &'static str)];
 
 /// The sign-ins of one hour or day.
 pub(in crate::admin) struct Period {
@@ -23,8 +26,9 @@ pub(in crate::admin) struct Chart {
     label: String,
     /// The start of the first period.
     start: String,
-    /// The number of sign-ins at the top of the scale.
+    /// The number at the top of the scale.
     peak: String,
+    legend: Legend,
     bars: Vec<Bar>,
 }
 
@@ -35,28 +39,45 @@ struct Bar {
 }
 
 impl Chart {
-    /// `unit` names a period, such as "hour". Returns `None` if there was no sign-in.
+    /// Charts sign-ins. `unit` names a period, such as "hour". Returns `None` if there was no sign-in.
     pub(in crate::admin) fn of(unit: &str, periods: &[Period]) -> Option<Self> {
-        let total = |period: &Period| period.succeeded + period.failed;
-        let busiest = periods.iter().max_by_key(|period| total(period)).filter(|period| total(period) > 0)?;
-        // Rounds up, so that a single sign-in is visible.
-        let height = |count: i64| (count * HEIGHT + total(busiest) - 1) / total(busiest);
-        let describe = |period: &Period| {
+        let bar = |period: &Period| {
             let succeeded = number(period.succeeded);
             let failed = number(period.failed);
-            format!("{succeeded} succeeded and {failed} failed in the {unit} from {}", period.start)
+            let values =
+                format!("{succeeded} succeeded and {failed} failed in the {unit} from {}", period.start);
+            Bar { values, total: period.succeeded + period.failed, failed: period.failed }
         };
-        let bar = |period| Bar {
-            values: describe(period),
-            total: height(total(period)),
-            failed: height(period.failed),
+
+        let legend = &[("legend", "Succeeded"), ("legend bad", "Failed")];
+        let subject = format!("Sign-ins in each {unit}");
+        Self::scaled(&subject, &periods.first()?.start, legend, periods.iter().map(bar).collect())
+    }
+
+    /// Charts the number of users whose last sign-in was on each day. Returns `None` if there is none.
+    pub(in crate::admin) fn of_last_sign_ins(days: &[(String, i64)]) -> Option<Self> {
+        let bar = |(day, users): &(String, i64)| {
+            let values = format!("{} last signed in on {day}", count(*users, "user", "users"));
+            Bar { values, total: *users, failed: 0 }
         };
-        Some(Self {
-            label: format!("Sign-ins in each {unit}. At the peak, {}.", describe(busiest)),
-            start: periods.first()?.start.clone(),
-            peak: number(total(busiest)),
-            bars: periods.iter().map(bar).collect(),
-        })
+
+        let legend = &[("legend", "Users whose last sign-in was on that day")];
+        Self::scaled("Active users", &days.first()?.0, legend, days.iter().map(bar).collect())
+    }
+
+    /// Turns the counts of the bars into their heights.
+    fn scaled(subject: &str, start: &str, legend: Legend, mut bars: Vec<Bar>) -> Option<Self> {
+        let highest = bars.iter().max_by_key(|bar| bar.total).filter(|bar| bar.total > 0)?;
+        let label = format!("{subject}. At the peak, {}.", highest.values);
+        let peak = highest.total;
+
+        // Rounds up, so that a count of one is visible.
+        let height = |count: i64| (count * HEIGHT + peak - 1) / peak;
+        for bar in &mut bars {
+            bar.total = height(bar.total);
+            bar.failed = height(bar.failed);
+        }
+        Some(Self { label, start: start.to_owned(), peak: number(peak), legend, bars })
     }
 }
 

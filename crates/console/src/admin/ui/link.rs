@@ -25,6 +25,8 @@ enum Behavior {
     Navigate,
     Dialog,
     Post,
+    /// Navigates, and is hidden if scripts run.
+    WithoutScript,
 }
 
 impl askama::filters::HtmlSafe for Link {}
@@ -67,6 +69,11 @@ impl Link {
     /// Submits the target's form at once, without fields. Use it only for acts that are easy to undo.
     pub(in crate::admin) fn post(self) -> Self {
         Self { behavior: Behavior::Post, ..self }
+    }
+
+    /// Hides the link if scripts run, because the page then has a better way.
+    pub(in crate::admin) fn without_script(self) -> Self {
+        Self { behavior: Behavior::WithoutScript, ..self }
     }
 
     /// Names the object of a repeated button for screen readers: "Remove" becomes "Remove alice".

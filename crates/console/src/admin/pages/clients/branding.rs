@@ -39,7 +39,8 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
     let form = form.map_body(|patch| branding::check(&client.attributes, &patch).map(|()| patch));
     let typed =
         Client { attributes: branding::patched(&client.attributes, &form.typed(&cx)), ..client.clone() };
-    let upload = cx.link("Upload an image…", &client_path(client, "/branding/upload")).button();
+    let upload =
+        cx.link("Upload an image…", &client_path(client, "/branding/upload")).button().without_script();
     let page = frame(&cx, &view)
         .await?
         .with(Rows::default().with("An empty field takes the realm's value.", [upload]));

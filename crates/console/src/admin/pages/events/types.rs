@@ -126,7 +126,7 @@ pub(super) fn grouped() -> impl Iterator<Item = (&'static str, Vec<(String, Stri
 }
 
 /// A type in words. A type of a later release stays as it is.
-pub(super) fn label(kind: &str) -> String {
+pub(in crate::admin::pages) fn label(kind: &str) -> String {
     let found = grouped().flat_map(|(_, types)| types).find(|(value, _)| value == kind);
     found.map_or_else(|| kind.to_owned(), |(_, label)| label)
 }

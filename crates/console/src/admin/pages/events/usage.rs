@@ -42,6 +42,10 @@ pub(super) async fn show(cx: Context) -> Result<Page, Error> {
     )
     .rows(days.iter().rev().filter(|total| total.sign_ins + total.failures > 0).map(row))
     .empty("Nobody signed in during these days.");
+    let last_sign_ins = |total: &DailyTotal| {
+        (time::date(total.day), usage.last_sign_ins.get(&total.day).copied().unwrap_or(0))
+    };
+    let users_chart = Chart::of_last_sign_ins(&days.iter().map(last_sign_ins).collect::<Vec<_>>());
     let active = count(totals.map_or(0, |totals| totals.active_users), "user", "users");
     let notes = "Days are in UTC. Each application that a user opens counts as a sign-in. \
                  An active user started a session or signed in again.";
@@ -51,5 +55,6 @@ pub(super) async fn show(cx: Context) -> Result<Page, Error> {
         .with_all(figures)
         .with_all(Chart::of("day", &days.iter().map(period).collect::<Vec<_>>()))
         .with(Paragraph::new(Text::meta(notes)))
+        .with_all(users_chart.map(|chart| Section::new("Active users, by their last sign-in").with(chart)))
         .with(table))
 }

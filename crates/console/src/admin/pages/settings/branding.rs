@@ -55,7 +55,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
         realm.extra.extend(typed.get(field).map(|name| (field.to_owned(), name.clone())));
     }
     let page = frame(&cx, format!("This is how {} looks to its users.", realm.title()))
-        .action(cx.link("Upload an image…", UPLOAD).button());
+        .action(cx.link("Upload an image…", UPLOAD).button().without_script());
     let preview = Preview::new(&cx, &realm, None);
     let reply = serve(&cx, page, form.beside(preview.thumbnails())).await?;
     Ok(preview.below(reply))

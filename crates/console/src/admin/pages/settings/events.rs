@@ -7,7 +7,7 @@ use keyraft_model::{EventType, JsonObject, realm_attribute::ADMIN_EVENTS_EXPIRAT
 use keyraft_realm::representation::input::Input as _;
 
 use super::{Groups, advanced, attribute, form, frame, optional_duration};
-use crate::admin::{form::duration::format as in_words, prelude::*};
+use crate::admin::{form::duration::format as in_words, pages::events::types::label, prelude::*};
 
 pub(super) fn fields() -> Groups {
     let forever = "If it is empty, they are kept forever.";
@@ -30,7 +30,9 @@ pub(super) fn fields() -> Groups {
          It needs a mail server. The server's log level alone decides which events are logged. \
          Listeners other than these two receive no events.",
     );
-    let types = EventType::ALL.iter().map(|kind| kind.as_str());
+    let types = EventType::ALL
+        .iter()
+        .map(|kind| Choice::new(kind.as_str(), label(kind.as_str())).hint(kind.as_str()));
     let types = Field::checkboxes("enabledEventTypes", "Stored types of user events", types)
         .hint("If none is selected, the default types are stored.");
     vec![

@@ -141,6 +141,13 @@ pub(in crate::admin::pages) async fn accept_recovery_codes(
     else {
         return Ok(());
     };
+    // An alternative runs only among alternatives.
+    let parent = realm.flows.iter().find(|flow| flow.executions.iter().any(|other| other.id == step.id));
+    let mut siblings = parent.into_iter().flat_map(|flow| &flow.executions);
+    if !siblings.any(|other| other.requirement == Requirement::Alternative) {
+        return Ok(());
+    }
+
     let update = ExecutionUpdate {
         id: Some(step.id.to_string()),
         requirement: Some("ALTERNATIVE".to_owned()),

@@ -13,6 +13,8 @@ const PATH: &str = "users/new-administrator";
 /// The number of holders of the role among whom a permanent administrator is sought.
 const SAMPLE: i64 = 25;
 
+const SHORTEST_PASSWORD: usize = 12;
+
 pub(super) fn routes() -> Vec<Route> {
     let add = Route::action(PATH, Permission::ManageUsers, add)
         .only_for(|_, actor| actor.has(Permission::RealmAdmin));
@@ -40,7 +42,10 @@ async fn add(cx: Context) -> Result<Reply, Error> {
         .initial(json!({"enabled": true, "temporary": false}))
         .field(Field::text("password", "Password").secret().required())
         .essentials(essentials)
-        .map_body(|body| profile::move_unmanaged(cx.realm.profile(), None, move_password(body)))
+        .map_body(|body| {
+            check_password(&body)?;
+            profile::move_unmanaged(cx.realm.profile(), None, move_password(body))
+        })
         .api_calls(|body| {
             let container = role.client.as_ref().map_or("realm".to_owned(), |id| path!("clients/{}", id));
             let grant = ApiCall::new("POST", format!("users/USER-ID/role-mappings/{container}"));
@@ -61,6 +66,15 @@ async fn add(cx: Context) -> Result<Reply, Error> {
         Ok(cx.done("home", format!("{} is an administrator now.", user.username)))
     })
     .await
+}
+
+/// Refuses a short password even if the realm has no password policy, as a new `master` has none.
+fn check_password(body: &Value) -> Result<(), Error> {
+    let length = body["password"].as_str().unwrap_or_default().trim().chars().count();
+    if length < SHORTEST_PASSWORD {
+        return Err(invalid("password", format!("Use at least {SHORTEST_PASSWORD} characters.")));
+    }
+    Ok(())
 }
 
 /// The home page's warning of a temporary administrator, with the step that is still missing.
