@@ -270,3 +270,18 @@ fn set_own_management_client(data: &mut RealmData) {
         data.parts.realm.master_admin_client = own.client.id.clone();
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn new_master_has_lockouts_on_request_and_nothing_that_could_stop_a_script() {
+        for has_lockouts in [true, false] {
+            let missing = recommended::missing(&recommended_master(has_lockouts).into());
+            assert_eq!(missing.contains(&Recommendation::BruteForceDetection), !has_lockouts);
+            assert!(missing.contains(&Recommendation::AdminProtections), "{missing:?}");
+            assert!(missing.contains(&Recommendation::PasswordRules), "{missing:?}");
+        }
+    }
+}

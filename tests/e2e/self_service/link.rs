@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use super::{Site, asserted, browser, pages::post, single_sign_on};
 use crate::{
+    console::Console,
     eligibility::admin,
     flow_engine::{assert_page, has_code},
     shop::Shop,
@@ -23,7 +24,7 @@ const ENDED: &str = "no longer valid";
 #[tokio::test]
 async fn set_up_link_proves_a_domain_and_activates_a_provider_once() -> Result<()> {
     let site = Site::start(&[]).await?;
-    let realm = site.realm(json!({})).await?;
+    let realm = site.realm(json!({ "adminEventsEnabled": true })).await?;
     let shop = Shop::open(&realm, "shop").await?;
     let provider = Provider::start().await?;
     admin(&realm, Method::POST, LINK, json!({ "email": "IT@acme.example" })).await?;
@@ -67,6 +68,10 @@ async fn set_up_link_proves_a_domain_and_activates_a_provider_once() -> Result<(
 
     assert!(has_code(&single_sign_on(&shop, &provider, "acme", asserted("kim@acme.example")).await?));
     assert_page(&Agent::new(&site.keyraft).open(&link).await?, 400, ENDED);
+
+    let mut console = Console::sign_in(&realm, "master", &site.keyraft.administrator()).await?;
+    let events = console.open("events/admin").await?.text();
+    assert!(events.contains("The holder of the set-up link for it@acme.example"), "{events}");
     Ok(())
 }
 

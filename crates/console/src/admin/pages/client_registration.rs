@@ -69,7 +69,8 @@ fn on_delete(cx: &Context, policy: &Component) -> Vec<String> {
 /// The head of both lists.
 fn frame(cx: &Context, lede: String) -> Page {
     let endpoint = cx.origin.issuer(&cx.realm.settings) + "/clients-registrations/openid-connect";
-    settings::frame(cx, lede).detail(Text::from("Clients register at ") + Text::code(endpoint))
+    settings::frame(cx, lede)
+        .detail(Text::from("Clients register at ") + Text::copyable("the registration URL", endpoint))
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {

@@ -220,7 +220,10 @@ async fn public_parts(cx: Context) -> Result<Page, Error> {
         .with("Certificate expires", expiry(&cx, key))
         .with(
             "JWKS URL",
-            Text::code(cx.origin.issuer(&cx.realm.settings) + "/protocol/openid-connect/certs"),
+            Text::copyable(
+                "the URL of the keys",
+                cx.origin.issuer(&cx.realm.settings) + "/protocol/openid-connect/certs",
+            ),
         );
     Ok(PROVIDERS
         .page(

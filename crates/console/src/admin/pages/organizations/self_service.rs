@@ -87,9 +87,9 @@ fn lapsed_section(cx: &Context, organization: &Organization) -> Option<Section> 
     for domain in organization.lapsed_domains() {
         let record = TxtRecord::of(&cx.realm, organization, domain);
         let text = Text::from(format!("{domain} has no TXT record at "))
-            + Text::code(record.name)
+            + Text::copyable("the record's name", record.name)
             + " with the value "
-            + Text::code(record.value)
+            + Text::copyable("the record's value", record.value)
             + Text::meta(domain_checks::REMEDY);
         let approve = tab_of(organization) + &path!("/claims/{}/approve", domain);
         rows = rows.with(text, [cx.link("Approve…", &approve).about(domain).button().dialog()]);
@@ -170,9 +170,9 @@ async fn verify(cx: Context) -> Result<Reply, Error> {
     let form = Form::action("Check DNS")
         .consequence(
             Text::from("It needs a TXT record at ")
-                + Text::code(record.name)
+                + Text::copyable("the record's name", record.name)
                 + " with the value "
-                + Text::code(record.value),
+                + Text::copyable("the record's value", record.value),
         )
         .cancel(cx.link("Cancel", &tab_of(organization)));
     form.serve(&cx, question(&cx, organization, format!("Look up the proof of {name}.")), async |_| {

@@ -129,20 +129,25 @@ fn endpoints(cx: &Context) -> Section {
     let realm = &cx.realm.settings;
     let front = cx.origin.issuer(realm);
     let back = cx.origin.backchannel_issuer(realm);
-    let endpoint = |base: &str, name: &str| Text::code(format!("{base}/protocol/openid-connect/{name}"));
+    let endpoint = |base: &str, name: &str| {
+        Text::copyable(format!("the {name} URL"), format!("{base}/protocol/openid-connect/{name}"))
+    };
     let default_role = cx.realm.roles.find(&realm.default_role);
     let facts = Facts::new()
         .with("Name", &realm.name)
         .with("Id", Text::id(&realm.id))
         .with("Default role", default_role.map(|role| cx.link(&role.name, &role_path(role))))
-        .with("Issuer", Text::code(&front))
-        .with("Discovery document", Text::code(format!("{front}/.well-known/openid-configuration")))
+        .with("Issuer", Text::copyable("the issuer", &front))
+        .with(
+            "Discovery document",
+            Text::copyable("the discovery URL", format!("{front}/.well-known/openid-configuration")),
+        )
         .with("SAML metadata", saml::descriptor_link(cx))
         .with("Authorization endpoint", endpoint(&front, "auth"))
         .with("Token endpoint", endpoint(&back, "token"))
         .with("Public keys", endpoint(&back, "certs"))
-        .with("Account pages", Text::code(format!("{front}/account/")))
-        .with("Admin console", Text::code(cx.origin.console_url(realm)));
+        .with("Account pages", Text::copyable("the account URL", format!("{front}/account/")))
+        .with("Admin console", Text::copyable("the console's URL", cx.origin.console_url(realm)));
     Section::new("Names and endpoints").with(facts)
 }
 
