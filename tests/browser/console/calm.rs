@@ -52,8 +52,11 @@ async fn form_is_saved_after_the_sign_in_that_it_asks_for() -> Result<()> {
         channel.postMessage({tab: 'other', user: document.body.dataset.user, seconds: 60, token: 'other'});
         channel.postMessage({tab: 'other', user: 'other', seconds: 60, token: 'other'})";
     browser.run(announce).await?;
-    holds(&browser, "document.querySelector('dialog[open] .wrong')?.innerText.startsWith('Another user')")
-        .await?;
+    holds(
+        &browser,
+        "document.querySelector('dialog[open] [role=alert]')?.innerText.startsWith('Another user')",
+    )
+    .await?;
 
     eventually(async || browser.tab(1).await.map_err(not_yet)).await?;
     browser.fill("#password", &keyraft.administrator().password).await?;

@@ -50,7 +50,7 @@
     dialog.querySelector(".primary")?.addEventListener("click", openWindow);
 
     channel.addEventListener("message", ({ data: signIn }) => {
-      const problem = /** @type {HTMLElement} */ (dialog.querySelector(".wrong"));
+      const problem = /** @type {HTMLElement} */ (dialog.querySelector("[role=alert]"));
       problem.textContent = signIn.user === user ? "" : "Another user has signed in, so nothing was saved.";
       if (signIn.user !== user) return;
 

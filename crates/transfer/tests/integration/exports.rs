@@ -148,7 +148,11 @@ async fn new_realm_export_matches_keycloak() {
                     .iter()
                     .any(|name| path.contains(&format!(".config.{name}[")));
             // The recorded Keycloak is older than this client scope.
-            left.contains("{{") || is_key || path.contains(r#"["kc-admin-api"]"#)
+            let is_admin_scope = path.contains(r#"["kc-admin-api"]"#);
+            // A new `master` has the recommended settings for events and for the name of passkeys.
+            let is_recommended = realm == "master"
+                && ["ventsEnabled", "ventsExpiration", "RpEntityName"].iter().any(|end| path.ends_with(end));
+            left.contains("{{") || is_key || is_admin_scope || is_recommended
         };
         let found = differences(&fixture(file), &server.export(realm, ExportOptions::BACKUP).await, &random);
         assert!(found.is_empty(), "{realm}:\n{}", found.join("\n"));

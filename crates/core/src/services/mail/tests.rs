@@ -216,5 +216,5 @@ async fn smtp_authentication_is_skipped_only_if_the_server_offers_none() {
 async fn smtp_reply_is_not_read_beyond_its_limit() {
     let error = relay(&[], &"x".repeat(300 * 1024), 0).await.unwrap_err();
 
-    assert!(chain(&error).contains("replies are too long"), "{error:?}");
+    assert!(chain(&error).contains("SMTP response too large"), "{error:?}");
 }

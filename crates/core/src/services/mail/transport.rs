@@ -27,9 +27,6 @@ const CONNECT: Duration = Duration::from_secs(10);
 const DEADLINE: Duration = Duration::from_secs(20);
 /// The time for one message if it sets any.
 const MAX_DEADLINE: Duration = Duration::from_mins(2);
-/// The maximum size of all replies on one transport, in bytes.
-const MAX_RECEIVED: usize = 256 * 1024;
-
 /// The time limits of one message.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Timeouts {
@@ -65,7 +62,6 @@ pub(super) struct Transport {
     stream: Shared,
     /// The bytes that are read before the connection's.
     prefix: &'static [u8],
-    received: usize,
     read: Timer,
     write: Timer,
 }
@@ -74,7 +70,7 @@ impl Transport {
     pub(super) fn new(stream: Shared, prefix: &'static [u8], timeouts: Timeouts) -> Self {
         let read = Timer { setting: TIMEOUT.key, limit: timeouts.read, sleep: None };
         let write = Timer { setting: WRITE_TIMEOUT.key, limit: timeouts.write, sleep: None };
-        Self { stream, prefix, received: 0, read, write }
+        Self { stream, prefix, read, write }
     }
 
     fn with<T>(&self, poll: impl FnOnce(Pin<&mut Box<dyn Stream>>) -> T) -> T {
@@ -127,13 +123,7 @@ impl AsyncRead for Transport {
         if !self.prefix.is_empty() {
             return Pin::new(&mut self.prefix).poll_read(cx, buffer);
         }
-        // Prevents memory exhaustion: lettre measures a line only after its end.
-        if self.received > MAX_RECEIVED {
-            return Poll::Ready(Err(io::Error::other("the server's replies are too long")));
-        }
-        let before = buffer.filled().len();
         let polled = self.with(|stream| stream.poll_read(cx, buffer));
-        self.received += buffer.filled().len() - before;
         self.read.watch(cx, polled)
     }
 }
