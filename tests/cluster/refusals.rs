@@ -3,7 +3,9 @@
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
+use http::Method;
 use keyraft_harness::{Agent, Keyraft, LoadBalancer, Nodes, Setup};
+use serde_json::json;
 
 use super::{is_healthy, ran, signed_in, skipped};
 
@@ -49,6 +51,9 @@ async fn refusals_are_gathered_from_all_nodes_and_a_lost_node_is_reported() -> R
     let lost = (leader + 2) % 3;
     nodes.lead(&front, asking)?;
     signed_in(&nodes, asking).await?;
+    // The search would find a lost node's refusal among the stored events.
+    let no_events = json!({"eventsEnabled": false});
+    nodes.in_public()?.admin(Method::PUT, "/admin/realms/master/events/config", Some(no_events)).await?;
     refuse_on_every_node(&nodes).await?;
 
     let page = search(&nodes.in_public()?).await?;

@@ -72,7 +72,8 @@ async fn an_event_that_cannot_be_stored_is_dropped_alone() -> Result<()> {
     let form = [("grant_type", "client_credentials")];
     try_join_all(shops.iter().cycle().take(20).map(|shop| shop.token(&form))).await?;
 
-    expect_rows(&database, "SELECT client_id FROM event", &["good"; 10]).await?;
+    let of_shops = "SELECT client_id FROM event WHERE client_id <> 'admin-cli'";
+    expect_rows(&database, of_shops, &["good"; 10]).await?;
     // The refused events may be the last of their batch.
     eventually(async || {
         let is_logged = keyraft.whole_log().contains("failed to store an event; dropping it");

@@ -1,4 +1,4 @@
-//! Lends a connection to lettre, with a realm's timeouts and a limit on the server's replies.
+//! Lends a connection to lettre, with a realm's timeouts.
 
 use std::{
     io,
