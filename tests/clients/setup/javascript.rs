@@ -56,8 +56,11 @@ async fn single_page_libraries_sign_in() -> Result<()> {
             <script type="module">{code}
             Object.assign(document.body, {{ id: "signed-in", textContent: {claims}.email }});</script>"#
         );
+        let imported_by_keycloak_js =
+            std::fs::read_to_string(packages.join("keycloak-js/lib/deprecations.js"))?;
         let routes = Router::new()
             .route("/", get(Html(page)))
+            .route("/deprecations.js", get(([(CONTENT_TYPE, "text/javascript")], imported_by_keycloak_js)))
             .route("/library.js", get(([(CONTENT_TYPE, "text/javascript")], library)));
         tokio::spawn(axum::serve(TcpListener::bind(("127.0.0.1", site.port)).await?, routes).into_future());
 

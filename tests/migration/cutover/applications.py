@@ -72,6 +72,9 @@ def serve_spa(server: str, packages: Path) -> str:
         "/": page.replace("const keycloak =", "window.keycloak ="),
         "/silent": (source / "silent.html").read_text(),
         "/packages/keycloak-js/lib/keycloak.js": (packages / "node_modules/keycloak-js/lib/keycloak.js").read_text(),
+        "/packages/keycloak-js/lib/deprecations.js": (
+            packages / "node_modules/keycloak-js/lib/deprecations.js"
+        ).read_text(),
     }
 
     class Handler(BaseHTTPRequestHandler):
