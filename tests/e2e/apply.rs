@@ -119,7 +119,7 @@ async fn end_date_in_a_file_is_set_once_and_a_passed_one_grants_nothing() -> Res
     let dates = keyraft.read(&realm.path(&format!("/users/{}/end-dates", users[0].id))).await?;
     assert_eq!(dates[0]["until"], "2099-01-01T00:00:00Z");
     let holders = keyraft.read(&realm.path("/roles/guest/users")).await?;
-    assert_eq!(crate::user_jobs::column(&holders, "/username"), ["alice"]);
+    assert_eq!(crate::admin::user_jobs::column(&holders, "/username"), ["alice"]);
     let (said, _) = apply(&keyraft, &wanted, &[]).await?;
     assert!(!said.contains("alice"), "{said}");
 
@@ -139,7 +139,7 @@ async fn secret_rotation_in_a_file_settles_in_one_run() -> Result<()> {
     let expired = json!({ "client.secret.expiration.time": "1" });
     let clients = json!([{ "clientId": "shop", "secret": "first", "attributes": expired }]);
     let realm = keyraft.realm("applied-rotation", json!({ "clients": clients })).await?;
-    crate::client_policies::enforce(&realm, "secret-rotation", json!({})).await?;
+    crate::oidc::client_policies::enforce(&realm, "secret-rotation", json!({})).await?;
     let tool = Tool::start(keyraft.url()).await?;
     let rotated = json!({
         "client.secret.rotated": "first", "client.secret.rotated.creation.time": "1",
@@ -343,7 +343,7 @@ async fn a_file_without_a_realm_or_a_wrong_login_is_refused() -> Result<()> {
 
 #[tokio::test]
 async fn apply_reports_only_the_scripts_that_the_server_lacks() -> Result<()> {
-    let keyraft = crate::scripts::Scripts::new().mapper("here.js", "'a'").start().await?;
+    let keyraft = crate::tokens::script_providers::Scripts::new().mapper("here.js", "'a'").start().await?;
     let realm = keyraft.realm_to_be("scripted");
     let mappers = ["here", "gone"].map(|name| {
         json!({ "name": name, "protocol": "openid-connect", "protocolMapper": format!("script-{name}.js") })

@@ -31,7 +31,7 @@ pub(crate) type Operation = fn(Context) -> Pin<Box<dyn Future<Output = Result<Re
 pub(crate) enum Grants {
     /// It only deletes, names, orders or configures.
     Nothing,
-    /// Permissions that the caller must have. `tests/e2e/escalation.rs` tries it with a caller who lacks them.
+    /// Permissions that the caller must have. `tests/e2e/security/escalation.rs` tries it with a caller who lacks them.
     Permissions,
     /// Control of how users authenticate or which keys sign, so it requires `manage-realm`; see
     /// `docs/internals/decisions/0020-manage-realm-is-full-control.md`.

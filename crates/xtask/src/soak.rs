@@ -87,7 +87,9 @@ impl Soak {
                 command.env("KEYRAFT_MINUTES", minutes).env("KEYRAFT_FIRST_SEED", seed);
                 succeeds(command.env("KEYRAFT_HISTORY", history))
             }
-            Part::Walks => succeeds(tests(&["--test", "e2e"], &["footprint::"]).env("KEYRAFT_LONG", "1")),
+            Part::Walks => succeeds(
+                tests(&["--test", "e2e"], &["security::anonymous_footprint::"]).env("KEYRAFT_LONG", "1"),
+            ),
             Part::Starts => {
                 let mut command = tests(&["--test", "integration"], &["three_nodes_started_at_once"]);
                 succeeds(command.env("KEYRAFT_TEST_FORMATIONS", "100"))
@@ -105,7 +107,7 @@ impl Soak {
                 succeeds(&mut command)
             }),
             Part::LifeCycle => {
-                let mut command = tests(&["--test", "e2e"], &["life_cycle::random_sequences"]);
+                let mut command = tests(&["--test", "e2e"], &["tokens::life_cycle::random_sequences"]);
                 succeeds(command.env("KEYRAFT_MINUTES", minutes).env("KEYRAFT_FIRST_SEED", seed))
             }
         }

@@ -5,7 +5,7 @@ use http::Method;
 use serde_json::{Value, json};
 
 use super::apply;
-use crate::eligibility::admin;
+use crate::tokens::eligibility::admin;
 
 #[tokio::test]
 async fn authorization_settings_are_applied_after_the_users_and_groups_that_they_name() -> Result<()> {

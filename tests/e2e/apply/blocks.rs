@@ -6,7 +6,7 @@ use keyraft_harness::Realm;
 use serde_json::{Value, json};
 
 use super::Tool;
-use crate::eligibility::admin;
+use crate::tokens::eligibility::admin;
 
 const OTHER_PARTIES: [&str; 6] =
     ["administrator", "end-date", "organization-scim", "scim", "workflow", "workflow-deletion"];

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use keyraft_harness::{Certificate, free_port};
 
-use crate::starting::{Folder, Server, binary};
+use crate::operations::start_and_stop::{Folder, Server, binary};
 
 #[tokio::test]
 async fn apply_connects_to_another_host_and_verifies_the_servers_name() -> Result<()> {

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
 use super::{realms::generate, tool::Tool};
-use crate::starting::{Folder, Server, binary, ended};
+use crate::operations::start_and_stop::{Folder, Server, binary, ended};
 
 const SEEDS: u64 = 4;
 const MASTER_KEY: (&str, &str) =

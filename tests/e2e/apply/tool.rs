@@ -15,7 +15,7 @@ use http::{Method, StatusCode, header};
 use serde_json::Value;
 use tokio::{net::TcpListener, task::JoinHandle};
 
-use crate::starting::{Folder, binary, client};
+use crate::operations::start_and_stop::{Folder, binary, client};
 
 /// The result of one command.
 #[derive(Default)]

@@ -4,7 +4,7 @@ use anyhow::Result;
 use serde_json::json;
 
 use super::apply;
-use crate::workflow_definitions::{WORKFLOW, components, lose_author, read};
+use crate::admin::workflow_definitions::{WORKFLOW, components, lose_author, read};
 
 #[tokio::test]
 async fn workflows_in_a_file_are_started_replaced_and_pruned() -> Result<()> {

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{Console, MARKUP, administrator, agent::Screen};
 use crate::{
     keyraft,
-    shop::{REDIRECT, SECRET, Shop},
+    support::shop::{REDIRECT, SECRET, Shop},
 };
 
 const TABS: [&str; 11] = [

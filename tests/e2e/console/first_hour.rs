@@ -7,7 +7,7 @@ use keyraft_harness::{Keyraft, Person};
 use serde_json::json;
 
 use super::{Console, administrator};
-use crate::{keyraft, server::in_process};
+use crate::{keyraft, support::server::in_process};
 
 const RECOMMENDED: &str = "settings/recommended";
 const OFFER: &str = "Apply recommended settings…";

@@ -205,7 +205,7 @@ async fn set_up_refuses_unsuitable_groups_and_unknown_members_before_it_changes_
     let realm = keyraft.realm("desk-groups", json!({"groups": groups, "defaultGroups": ["/all"]})).await?;
     realm.person("carl").await?;
     let mut root = Console::of(&realm).await?;
-    let before = crate::unauthorized::picture(&realm).await?;
+    let before = crate::security::unauthorized::picture(&realm).await?;
 
     for (members, group, adopt, cause) in [
         ("carl", "help-desk", "", "The group help-desk exists."),
@@ -217,7 +217,7 @@ async fn set_up_refuses_unsuitable_groups_and_unknown_members_before_it_changes_
         assert_refused(&mut root, &[("members", members), ("group", group), ("adopt", adopt)], cause).await?;
     }
 
-    assert_eq!(crate::unauthorized::picture(&realm).await?, before);
+    assert_eq!(crate::security::unauthorized::picture(&realm).await?, before);
     Ok(())
 }
 

@@ -15,7 +15,7 @@ use keyraft_store::{DbSettings, sessions};
 use serde_json::json;
 
 use super::Console;
-use crate::{server::in_process_on, starting::Folder};
+use crate::{operations::start_and_stop::Folder, support::server::in_process_on};
 
 fn session(realm: &RealmId, client: &str, now: UnixMs) -> UserSession {
     let user = UserId::from("ann");
@@ -78,7 +78,7 @@ async fn large_counts_are_lower_bounds_until_all_are_asked_for_and_the_api_stays
         "clients": [{"id": "shop", "clientId": "shop"}, {"id": "blog", "clientId": "blog"}],
     });
     keyraft.admin(http::Method::POST, "/admin/realms", Some(crowd)).await?;
-    let issued = crate::shop::claims(&keyraft.token().await?)?["iat"].as_i64().context("no iat")?;
+    let issued = crate::support::shop::claims(&keyraft.token().await?)?["iat"].as_i64().context("no iat")?;
     drop(keyraft);
     store_sessions(data.path(), &"crowd".into(), UnixMs::from_secs(issued), [("shop", 50_001), ("blog", 3)])
         .await?;

@@ -13,7 +13,7 @@ use super::{
     agent::Screen,
     tour::{Tour, furnished_realm},
 };
-use crate::{keyraft, unauthorized::picture};
+use crate::{keyraft, security::unauthorized::picture};
 
 /// Follows one link to each route. Every link must open, and no page may show data that `roles` may not read.
 ///

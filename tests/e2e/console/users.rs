@@ -9,7 +9,7 @@ use keyraft_harness::{Mailbox, Realm};
 use serde_json::{Value, json};
 
 use super::{Console, MARKUP, administrator};
-use crate::{keyraft, shop::Shop};
+use crate::{keyraft, support::shop::Shop};
 
 fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
@@ -175,7 +175,7 @@ async fn credentials_are_managed_and_links_are_emailed() -> Result<()> {
     let expected = [Value::Null, json!(["UPDATE_PASSWORD"]), json!(["CONFIGURE_TOTP"])];
     for (number, actions) in expected.into_iter().enumerate() {
         let link = mailbox.get(number).await?.link()?;
-        let claims = crate::shop::claims(&crate::shop::parameter(&link.parse()?, "key")?)?;
+        let claims = crate::support::shop::claims(&crate::support::shop::parameter(&link.parse()?, "key")?)?;
         assert_eq!((&claims["sub"], &claims["rqac"]), (&json!(alice.id), &actions));
     }
     assert!(mailbox.get(0).await?.body("text/plain")?.contains("7 hours"));

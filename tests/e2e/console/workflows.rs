@@ -5,8 +5,8 @@ use serde_json::json;
 
 use super::{Console, administrator};
 use crate::{
+    admin::workflow_definitions::{components, lose_author, read, shop},
     keyraft,
-    workflow_definitions::{components, lose_author, read, shop},
 };
 
 const PREVIEW: (&str, &str) = ("_test", "Show who is affected");

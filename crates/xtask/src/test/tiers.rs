@@ -182,8 +182,8 @@ mod tests {
         let tiers = Tiers::read().unwrap();
 
         for table in PARTS.iter().filter(|part| part.is_e2e_repeat()).map(|part| tiers.of(part)) {
-            assert!(table.is_exclusive("races::fifty_concurrent_right_passwords_all_succeed"));
-            assert!(!table.is_exclusive("races::a_code_is_redeemed_once_by_sixty_four_at_once"));
+            assert!(table.is_exclusive("security::races::fifty_concurrent_right_passwords_all_succeed"));
+            assert!(!table.is_exclusive("security::races::a_code_is_redeemed_once_by_sixty_four_at_once"));
         }
     }
 

@@ -5,7 +5,7 @@ use http::Method;
 use serde_json::{Value, json};
 
 use super::{Console, MARKUP, each, set_profile};
-use crate::{authorization::delegation::Policies, keyraft, shop::Shop};
+use crate::{admin::authorization::delegation::Policies, keyraft, support::shop::Shop};
 
 #[tokio::test]
 async fn list_is_filtered_paged_and_exported() -> Result<()> {
