@@ -3,7 +3,9 @@
 use keyraft_model::{AdminEvent, RealmId, UnixMs};
 
 use crate::{
-    Db, Error, ReadSource, Tx, bulk, doc,
+    Db, Error, ReadSource, Tx, bulk,
+    columns::col,
+    doc,
     events::{self, EventCursor},
     revisions::FieldChange,
     source::{Arg, args},
@@ -13,9 +15,9 @@ use crate::{
 statements! {
     INSERT = "INSERT INTO admin_event (realm_id, id, at_ms, pos, doc) VALUES ($1, $2, $3, $4, $5) \
               ON CONFLICT (realm_id, id) DO NOTHING";
-    NEWEST = "SELECT at_ms, pos, id, doc FROM admin_event WHERE realm_id = $1 AND at_ms >= $2 AND at_ms <= $3 \
+    pub(crate) NEWEST = "SELECT at_ms, pos, id, doc FROM admin_event WHERE realm_id = $1 AND at_ms >= $2 AND at_ms <= $3 \
               AND (at_ms, pos, id) < ($4, $5, $6) ORDER BY at_ms DESC, pos DESC, id DESC LIMIT $7";
-    OLDEST = "SELECT at_ms, pos, id, doc FROM admin_event WHERE realm_id = $1 AND at_ms >= $2 AND at_ms <= $3 \
+    pub(crate) OLDEST = "SELECT at_ms, pos, id, doc FROM admin_event WHERE realm_id = $1 AND at_ms >= $2 AND at_ms <= $3 \
               AND (at_ms, pos, id) > ($4, $5, $6) ORDER BY at_ms, pos, id LIMIT $7";
     FIND = "SELECT doc FROM admin_event WHERE realm_id = $1 AND id = $2";
     INSERT_CHANGES = "INSERT INTO admin_event_change (realm_id, id, doc) SELECT realm_id, id, CAST($3 AS TEXT) \
@@ -55,15 +57,16 @@ pub async fn list(
     let (at, pos, id) = after.parts();
     let rows = on.rows(sql, args![realm.as_str(), from, to, at, pos, id, limit]).await?;
     let is_full = i64::try_from(rows.len()).is_ok_and(|count| count == limit);
-    let end = rows.last().filter(|_| is_full).map(|row| EventCursor::of(sql, row)).transpose()?;
-    let found = rows.iter().map(|row| doc::read(sql, row, 3)).collect::<Result<_, Error>>()?;
+    let end = rows.last().filter(|_| is_full).map(EventCursor::of).transpose()?;
+    let found =
+        rows.iter().map(|row| doc::read(row, col!([OLDEST, NEWEST].doc))).collect::<Result<_, Error>>()?;
     Ok((found, end))
 }
 
 /// Finds an event by id.
 pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &str) -> Result<Option<AdminEvent>, Error> {
     let row = on.row(FIND, args![realm.as_str(), id]).await?;
-    row.map(|row| doc::read(FIND, &row, 0)).transpose()
+    row.map(|row| doc::read(&row, col!(FIND.doc))).transpose()
 }
 
 /// Adds the values before and after a change to its event, if that is stored.
@@ -79,7 +82,7 @@ pub async fn insert_changes(
 /// Returns the values before and after the change of an event; none if they were not recorded.
 pub async fn changes(on: &impl ReadSource, realm: &RealmId, id: &str) -> Result<Vec<FieldChange>, Error> {
     let row = on.row(FIND_CHANGES, args![realm.as_str(), id]).await?;
-    row.map_or(Ok(Vec::new()), |row| doc::read(FIND_CHANGES, &row, 0))
+    row.map_or(Ok(Vec::new()), |row| doc::read(&row, col!(FIND_CHANGES.doc)))
 }
 
 /// Deletes a realm's events that are older than `before`, and returns their number.
@@ -87,5 +90,5 @@ pub async fn changes(on: &impl ReadSource, realm: &RealmId, id: &str) -> Result<
 /// # Errors
 /// [`Error::Unavailable`]; the next call deletes the remaining rows.
 pub async fn delete_before(db: &Db, realm: &RealmId, before: UnixMs) -> Result<u64, Error> {
-    events::delete(db, DELETE_BEFORE, realm, before).await
+    events::delete(db, DELETE_BEFORE, col!(DELETE_BEFORE.at_ms), realm, before).await
 }

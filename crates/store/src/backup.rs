@@ -72,7 +72,7 @@ impl Snapshot {
         let mut count = 0;
         for table in self.tables() {
             for row in self.tx.rows(table.count, Vec::new()).await? {
-                count += row.int(table.count, 0)?.unsigned_abs();
+                count += row.int(tables::TOTAL)?.unsigned_abs();
             }
         }
         Ok(count)
@@ -88,14 +88,14 @@ impl Snapshot {
         let mut count = 0_i64;
         for row in self.tx.rows(reads.sizes, args.clone()).await? {
             count += 1;
-            bytes += row.int(reads.sizes, 0)?.unsigned_abs();
+            bytes += row.int(tables::SIZE)?.unsigned_abs();
             if bytes >= bulk::BYTES as u64 {
                 break;
             }
         }
         args.push(count.into());
         let rows = self.tx.rows(reads.rows, args).await?;
-        rows.iter().map(|row| table.values_of(reads.rows, row)).collect()
+        rows.iter().map(|row| table.values_of(row)).collect()
     }
 
     /// Releases the snapshot.

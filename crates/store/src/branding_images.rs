@@ -2,14 +2,14 @@
 
 use keyraft_model::{RealmId, UnixMs};
 
-use crate::{Error, ReadSource, Tx, layout::Layout, source::args, sql::statements};
+use crate::{Error, ReadSource, Tx, columns::col, layout::Layout, source::args, sql::statements};
 
 statements! {
     PUT = "INSERT INTO branding_image (realm_id, id, name, size_bytes, used_ms, encoded) \
            VALUES ($1, $2, $3, $4, $5, $6) \
            ON CONFLICT (realm_id, id) DO UPDATE SET name = excluded.name WHERE branding_image.name <> excluded.name";
     FIND = "SELECT encoded FROM branding_image WHERE realm_id = $1 AND id = $2";
-    LIST = "SELECT i.id, i.name, i.size_bytes, i.used_ms, COALESCE(u.used_ms, 0) FROM branding_image i \
+    LIST = "SELECT i.id, i.name, i.size_bytes, i.used_ms, COALESCE(u.used_ms, 0) AS last_use_ms FROM branding_image i \
             LEFT JOIN branding_image_use u ON u.realm_id = i.realm_id AND u.id = i.id WHERE i.realm_id = $1 ORDER BY i.id";
     MARK_USED = "INSERT INTO branding_image_use (realm_id, id, used_ms) SELECT realm_id, id, CAST($3 AS BIGINT) \
                  FROM branding_image WHERE realm_id = $1 AND id = $2 \
@@ -43,16 +43,16 @@ pub async fn put(tx: &Tx, realm: &RealmId, image: &ImageInfo, encoded: &str) -> 
 
 /// Returns an image in base64.
 pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &str) -> Result<Option<String>, Error> {
-    on.row(FIND, args![realm.as_str(), id]).await?.map(|row| row.text(FIND, 0)).transpose()
+    on.row(FIND, args![realm.as_str(), id]).await?.map(|row| row.text(col!(FIND.encoded))).transpose()
 }
 
 /// Returns the images of a realm, ordered by id.
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<ImageInfo>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
     let images = rows.iter().map(|row| {
-        let size = row.int(LIST, 2)?;
-        let used = UnixMs(row.int(LIST, 3)?.max(row.int(LIST, 4)?));
-        Ok(ImageInfo { id: row.text(LIST, 0)?, name: row.text(LIST, 1)?, size, used })
+        let size = row.int(col!(LIST.size_bytes))?;
+        let used = UnixMs(row.int(col!(LIST.used_ms))?.max(row.int(col!(LIST.last_use_ms))?));
+        Ok(ImageInfo { id: row.text(col!(LIST.id))?, name: row.text(col!(LIST.name))?, size, used })
     });
     images.collect()
 }
@@ -70,5 +70,9 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &str) -> Result<bool, Error> {
 
 /// Returns the realm of each image that was not found in use since a time.
 pub async fn realms_not_used_since(on: &impl ReadSource, since: UnixMs) -> Result<Vec<RealmId>, Error> {
-    on.rows(NOT_USED_SINCE, args![since.0]).await?.iter().map(|row| row.id(NOT_USED_SINCE, 0)).collect()
+    on.rows(NOT_USED_SINCE, args![since.0])
+        .await?
+        .iter()
+        .map(|row| row.id(col!(NOT_USED_SINCE.realm_id)))
+        .collect()
 }

@@ -2,7 +2,7 @@
 
 use keyraft_model::{RealmId, UnixMs};
 
-use crate::{Db, Error, ReadSource, source::args, sql::statements};
+use crate::{Db, Error, ReadSource, columns::col, source::args, sql::statements};
 
 statements! {
     INSERT = "INSERT INTO broker_login (realm_id, id, expires_ms, sealed) VALUES ($1, $2, $3, $4) \
@@ -35,7 +35,10 @@ pub async fn update(db: &Db, realm: &RealmId, id: &str, json: &str, now: UnixMs)
 /// Returns a login that has not expired.
 pub async fn find(db: &Db, realm: &RealmId, id: &str, now: UnixMs) -> Result<Option<String>, Error> {
     let Some(row) = db.row(FIND, args![realm.as_str(), id, now.0]).await? else { return Ok(None) };
-    db.sealer().open(TABLE, &row_key(realm, id), COLUMN, &row.text(FIND, 0)?).map(Some).map_err(Error::Seal)
+    db.sealer()
+        .open(TABLE, &row_key(realm, id), COLUMN, &row.text(col!(FIND.sealed))?)
+        .map(Some)
+        .map_err(Error::Seal)
 }
 
 /// Deletes a login, and returns whether it existed.
@@ -47,7 +50,7 @@ pub async fn delete(db: &Db, realm: &RealmId, id: &str) -> Result<bool, Error> {
 pub async fn reap(db: &Db, now: UnixMs, limit: i64) -> Result<usize, Error> {
     let rows = db.rows(EXPIRED, args![now.0, limit]).await?;
     for row in &rows {
-        delete(db, &row.id(EXPIRED, 0)?, &row.text(EXPIRED, 1)?).await?;
+        delete(db, &row.id(col!(EXPIRED.realm_id))?, &row.text(col!(EXPIRED.id))?).await?;
     }
     Ok(rows.len())
 }

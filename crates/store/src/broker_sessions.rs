@@ -4,6 +4,7 @@ use keyraft_model::{RealmId, UnixMs, UserId};
 
 use crate::{
     Error, ReadSource, Sql, Tx,
+    columns::{AnyOf, col},
     source::{Arg, args},
     sql::statements,
 };
@@ -35,6 +36,9 @@ statements! {
                 WHERE realm_id = $1 AND usr_id = $2 AND sid = $3 AND alias = $4";
     DELETE = "DELETE FROM broker_session WHERE realm_id = $1 AND usr_id = $2 AND sid = $3 AND alias = $4";
 }
+
+/// The statements that return keys of sessions.
+const KEYS: AnyOf = AnyOf(&[OF_SUBJECT, OF_UPSTREAM, OF_PROVIDER, DUE]);
 
 /// The maximum number of rows that one read returns.
 pub const PAGE: u16 = 200;
@@ -92,7 +96,8 @@ pub async fn put(
 
 /// Returns the sealed ID token of a session.
 pub async fn id_token(on: &impl ReadSource, key: &BrokerSessionKey) -> Result<Option<String>, Error> {
-    let sealed = on.row(ID_TOKEN, key.args()).await?.map(|row| row.text(ID_TOKEN, 0)).transpose()?;
+    let sealed =
+        on.row(ID_TOKEN, key.args()).await?.map(|row| row.text(col!(ID_TOKEN.sealed))).transpose()?;
     Ok(sealed.filter(|sealed| !sealed.is_empty()))
 }
 
@@ -105,7 +110,7 @@ pub async fn put_tokens(tx: &Tx, key: &BrokerSessionKey, sealed: &str) -> Result
 
 /// Returns the sealed token response of a session.
 pub async fn tokens(on: &impl ReadSource, key: &BrokerSessionKey) -> Result<Option<String>, Error> {
-    on.row(TOKENS, key.args()).await?.map(|row| row.text(TOKENS, 0)).transpose()
+    on.row(TOKENS, key.args()).await?.map(|row| row.text(col!(TOKENS.sealed))).transpose()
 }
 
 /// Replaces the token response of a session, unless it has changed since it was read.
@@ -163,9 +168,14 @@ pub async fn delete(tx: &Tx, key: &BrokerSessionKey) -> Result<(), Error> {
 async fn keys(on: &impl ReadSource, sql: Sql, args: Vec<Arg>) -> Result<Vec<BrokerSessionKey>, Error> {
     let rows = on.rows(sql, args).await?;
     let keys = rows.iter().map(|row| {
-        let realm = row.id(sql, 0)?;
-        let user = row.id(sql, 1)?;
-        Ok(BrokerSessionKey { realm, user, sid: row.text(sql, 2)?, alias: row.text(sql, 3)? })
+        let realm = row.id(col!(KEYS.realm_id))?;
+        let user = row.id(col!(KEYS.usr_id))?;
+        Ok(BrokerSessionKey {
+            realm,
+            user,
+            sid: row.text(col!(KEYS.sid))?,
+            alias: row.text(col!(KEYS.alias))?,
+        })
     });
     keys.collect()
 }

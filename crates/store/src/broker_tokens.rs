@@ -3,7 +3,8 @@
 use keyraft_model::{RealmId, UserId};
 
 use crate::{
-    Error, ReadSource, Sql, Tx,
+    Error, ReadSource, Tx,
+    columns::col,
     source::{Arg, Row, args},
     sql::statements,
 };
@@ -39,12 +40,12 @@ pub struct BrokerLink {
 
 impl BrokerLink {
     /// Reads a row that begins with the user, alias and subject.
-    pub(crate) fn read(realm: &RealmId, sql: Sql, row: &Row) -> Result<Self, Error> {
+    fn read(realm: &RealmId, row: &Row) -> Result<Self, Error> {
         Ok(Self {
             realm: realm.clone(),
-            user: row.id(sql, 0)?,
-            alias: row.text(sql, 1)?,
-            subject: row.text(sql, 2)?,
+            user: row.id(col!(PAGE.usr_id))?,
+            alias: row.text(col!(PAGE.alias))?,
+            subject: row.text(col!(PAGE.subject))?,
         })
     }
 
@@ -68,7 +69,7 @@ pub async fn page(
 ) -> Result<Vec<(BrokerLink, String)>, Error> {
     let (user, alias) = after.map_or(("", ""), |link| (link.user.as_str(), link.alias.as_str()));
     let rows = on.rows(PAGE, args![realm.as_str(), user, alias]).await?;
-    rows.iter().map(|row| Ok((BrokerLink::read(realm, PAGE, row)?, row.text(PAGE, 3)?))).collect()
+    rows.iter().map(|row| Ok((BrokerLink::read(realm, row)?, row.text(col!(PAGE.sealed))?))).collect()
 }
 
 /// Deletes the tokens of a link.
@@ -78,7 +79,7 @@ pub async fn delete(tx: &Tx, link: &BrokerLink) -> Result<(), Error> {
 
 /// Returns the sealed tokens of a link.
 pub async fn find(on: &impl ReadSource, link: &BrokerLink) -> Result<Option<String>, Error> {
-    on.row(FIND, link.args(&[])).await?.map(|row| row.text(FIND, 0)).transpose()
+    on.row(FIND, link.args(&[])).await?.map(|row| row.text(col!(FIND.sealed))).transpose()
 }
 
 /// Replaces the tokens of a link, unless they have changed since they were read.

@@ -4,19 +4,20 @@
 //! the stock `postgres` image, migrations declare every text column with `COLLATE "C"`. Indexes and comparisons inherit
 //! a column's collation, so no other statement differs.
 
-use crate::{Db, Error, ReadSource as _, Sql, source::args};
+use crate::{Db, Error, ReadSource as _, Sql, columns::col, source::args};
 
 const SORTS_BY_CODE_POINT: Sql =
-    Sql::new("catalog::SORTS_BY_CODE_POINT", "SELECT CAST('B' AS TEXT) < CAST('a' AS TEXT)");
+    Sql::new("catalog::SORTS_BY_CODE_POINT", "SELECT CAST('B' AS TEXT) < CAST('a' AS TEXT) AS answer");
 /// The first text column that any release creates, if it has the database's default collation.
 const HAS_DEFAULT_COLLATION: Sql = Sql::new(
     "catalog::HAS_DEFAULT_COLLATION",
     "SELECT EXISTS (SELECT 1 FROM pg_attribute a JOIN pg_collation c ON c.oid = a.attcollation \
-     WHERE a.attrelid = to_regclass('migration_step') AND a.attname = 'id' AND c.collname <> 'C')",
+     WHERE a.attrelid = to_regclass('migration_step') AND a.attname = 'id' AND c.collname <> 'C') AS answer",
 );
 const HAS_KEYCLOAK_TABLES: Sql = Sql::new(
     "catalog::HAS_KEYCLOAK_TABLES",
-    "SELECT EXISTS (SELECT 1 FROM pg_tables WHERE schemaname = current_schema() AND tablename = 'keycloak_role')",
+    "SELECT EXISTS (SELECT 1 FROM pg_tables WHERE schemaname = current_schema() \
+     AND tablename = 'keycloak_role') AS answer",
 );
 
 /// Whether text columns need `COLLATE "C"` in this PostgreSQL database.
@@ -62,7 +63,9 @@ pub(crate) fn with_collation(statement: &str) -> String {
 
 async fn query_bool(db: &Db, sql: Sql) -> Result<bool, Error> {
     let rows = db.rows(sql, args![]).await?;
-    rows.first().map_or(Ok(false), |row| row.bool(sql, 0))
+    rows.first().map_or(Ok(false), |row| {
+        row.bool(col!([SORTS_BY_CODE_POINT, HAS_DEFAULT_COLLATION, HAS_KEYCLOAK_TABLES].answer))
+    })
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use keyraft_model::{RealmId, UserId};
 
 use crate::{
     EntityChange, Error, ReadSource, Tx, changes,
+    columns::col,
     deferred::{Version, Write},
     layout::Layout,
     realm_journal::{self, JournalEntry},
@@ -151,7 +152,7 @@ async fn raise_version(tx: &Tx, kind: ChangeKind, realm: &str, entity: &str) -> 
         // The realm may not exist yet, and its change must be published all the same.
         ChangeKind::Whole => {
             let row = tx.row(RAISE_REALM, args![realm, entity]).await?;
-            return row.map_or(Ok(Tx::first_ver()), |row| row.int(RAISE_REALM, 0)).map(Version::Known);
+            return row.map_or(Ok(Tx::first_ver()), |row| row.int(col!(RAISE_REALM.ver))).map(Version::Known);
         }
         ChangeKind::Realm | ChangeKind::Part => RAISE_REALM,
         ChangeKind::Client => RAISE_CLIENT,

@@ -7,7 +7,8 @@ use std::collections::HashMap;
 use keyraft_model::{Group, GroupId, RealmId, UnixMs, User, filter::EntityTimes};
 
 use crate::{
-    Db, Error, Sql, Tx, bulk, clock,
+    Db, Error, Tx, bulk, clock,
+    columns::col,
     source::{Row, args},
     sql::statements,
     users::holdings::{keys, with_keys},
@@ -33,7 +34,7 @@ pub async fn of_users(db: &Db, realm: &RealmId, users: &[&User]) -> Result<Vec<E
     let ids: Vec<_> = users.iter().map(|user| user.id.to_string()).collect();
     let mut modified = HashMap::new();
     for row in with_keys(db, FIND_OF_USERS, realm, &ids).await? {
-        modified.insert(row.text(FIND_OF_USERS, 0)?, row.int(FIND_OF_USERS, 1)?);
+        modified.insert(row.text(col!(FIND_OF_USERS.usr_id))?, row.int(col!(FIND_OF_USERS.modified_ms))?);
     }
     Ok(users.iter().map(|user| of_user(user, modified.get(user.id.as_str()).copied())).collect())
 }
@@ -43,7 +44,7 @@ pub async fn of_groups(db: &Db, realm: &RealmId, groups: &[&Group]) -> Result<Ve
     let ids: Vec<_> = groups.iter().map(|group| group.id.to_string()).collect();
     let mut times = HashMap::new();
     for row in with_keys(db, FIND_OF_GROUPS, realm, &ids).await? {
-        times.insert(row.text(FIND_OF_GROUPS, 2)?, of_group(FIND_OF_GROUPS, &row)?);
+        times.insert(row.text(col!(FIND_OF_GROUPS.grp_id))?, of_group(&row)?);
     }
     Ok(ids.iter().map(|id| times.get(id).copied().unwrap_or_default()).collect())
 }
@@ -64,7 +65,7 @@ pub(crate) async fn insert_groups(tx: &Tx, realm: &RealmId, groups: &[Group]) ->
 /// Records a change of a group that still exists, and returns its times. One from an earlier release has no creation time.
 pub async fn mark_group(db: &Db, realm: &RealmId, id: &GroupId, now: UnixMs) -> Result<EntityTimes, Error> {
     let rows = db.rows_autocommit(MARK_GROUP, args![realm.as_str(), id.as_str(), now.0]).await?;
-    rows.first().map_or(Ok(EntityTimes::default()), |row| of_group(MARK_GROUP, row))
+    rows.first().map_or(Ok(EntityTimes::default()), of_group)
 }
 
 fn of_user(user: &User, modified: Option<i64>) -> EntityTimes {
@@ -72,7 +73,10 @@ fn of_user(user: &User, modified: Option<i64>) -> EntityTimes {
     EntityTimes { created, modified: modified.or(created) }
 }
 
-fn of_group(sql: Sql, row: &Row) -> Result<EntityTimes, Error> {
-    let created = row.int(sql, 0)?;
-    Ok(EntityTimes { created: (created != 0).then_some(created), modified: Some(row.int(sql, 1)?) })
+fn of_group(row: &Row) -> Result<EntityTimes, Error> {
+    let created = row.int(col!([FIND_OF_GROUPS, MARK_GROUP].created_ms))?;
+    Ok(EntityTimes {
+        created: (created != 0).then_some(created),
+        modified: Some(row.int(col!([FIND_OF_GROUPS, MARK_GROUP].modified_ms))?),
+    })
 }

@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use crate::{
     Db, Error, Isolation, ReadSource, Tx, clock,
+    columns::col,
     deferred::{Version, Write},
     realm_journal,
     source::{Arg, Row, args},
@@ -93,9 +94,11 @@ pub async fn list(
     let rows = on.rows(LIST, args![after.bucket, after.at_ms, &after.id, limit]).await?;
     let is_full = i64::try_from(rows.len()).is_ok_and(|rows| rows >= limit);
     let end = match rows.last().filter(|_| is_full) {
-        Some(row) => {
-            Some(ChangeCursor { id: row.text(LIST, 0)?, bucket: row.int(LIST, 1)?, at_ms: row.int(LIST, 6)? })
-        }
+        Some(row) => Some(ChangeCursor {
+            id: row.text(col!(LIST.id))?,
+            bucket: row.int(col!(LIST.bucket))?,
+            at_ms: row.int(col!(LIST.at_ms))?,
+        }),
         None => None,
     };
     Ok((change_rows(&rows)?, end))
@@ -110,15 +113,15 @@ fn change_rows(rows: &[Row]) -> Result<Vec<ChangeRow>, Error> {
     let now = clock::now_ms();
     let mut change_rows = Vec::with_capacity(rows.len());
     for row in rows {
-        let Some(kind) = ChangeKind::parse(&row.text(LIST, 3)?) else { continue };
+        let Some(kind) = ChangeKind::parse(&row.text(col!(LIST.kind))?) else { continue };
         let change = EntityChange {
-            id: row.text(LIST, 0)?,
-            realm: row.text(LIST, 2)?,
+            id: row.text(col!(LIST.id))?,
+            realm: row.text(col!(LIST.realm_id))?,
             kind,
-            entity: row.text(LIST, 4)?,
-            ver: row.int(LIST, 5)?,
+            entity: row.text(col!(LIST.entity))?,
+            ver: row.int(col!(LIST.ver))?,
         };
-        let age = now.saturating_sub(row.int(LIST, 6)?);
+        let age = now.saturating_sub(row.int(col!(LIST.at_ms))?);
         change_rows.push(ChangeRow { change, age: Duration::from_millis(u64::try_from(age).unwrap_or(0)) });
     }
     Ok(change_rows)

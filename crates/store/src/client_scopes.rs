@@ -5,13 +5,15 @@ use std::collections::HashSet;
 use keyraft_model::{ClientScope, ClientUuid, RealmId, ScopeId};
 
 use crate::{
-    Error, ReadSource, Tx, Versioned, bulk, doc,
+    Error, ReadSource, Tx, Versioned, bulk,
+    columns::col,
+    doc,
     realm_journal::JournalEntry,
     resource_servers::cleanups::{self, DeletedEntity},
     role_lists,
     role_lists::RolesOf,
     source::{Row, args},
-    sql::{Sql, statements},
+    sql::statements,
 };
 
 statements! {
@@ -34,11 +36,11 @@ statements! {
 /// Returns all client scopes of a realm with their scope mappings, ordered by name.
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<ClientScope>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
-    let mut scopes = rows.iter().map(|row| from_row(LIST, row)).collect::<Result<Vec<_>, _>>()?;
+    let mut scopes = rows.iter().map(from_row).collect::<Result<Vec<_>, _>>()?;
     for row in on.rows(ALL_ROLES, args![realm.as_str()]).await? {
-        let id: ScopeId = row.id(ALL_ROLES, 0)?;
+        let id: ScopeId = row.id(col!(ALL_ROLES.scope_id))?;
         if let Some(scope) = scopes.iter_mut().find(|scope| scope.value.id == id) {
-            scope.value.scope_mappings.push(row.id(ALL_ROLES, 1)?);
+            scope.value.scope_mappings.push(row.id(col!(ALL_ROLES.role_id))?);
         }
     }
     Ok(scopes)
@@ -51,7 +53,7 @@ pub async fn find(
     id: &ScopeId,
 ) -> Result<Option<Versioned<ClientScope>>, Error> {
     let Some(row) = on.row(FIND, args![realm.as_str(), id.as_str()]).await? else { return Ok(None) };
-    let mut scope = from_row(FIND, &row)?;
+    let mut scope = from_row(&row)?;
     scope.value.scope_mappings = role_lists::list(on, realm, RolesOf::Scope(id)).await?;
     Ok(Some(scope))
 }
@@ -103,7 +105,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, scope: &ClientScope, ver: i64) -> 
     let args = args![realm.as_str(), scope.id.as_str(), ver, &scope.name, to_doc(scope)?];
     let row = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?;
     touch(tx, realm);
-    row.int(UPDATE, 0)
+    row.int(col!(UPDATE.ver))
 }
 
 /// Deletes a client scope, also from the realm's lists, and returns whether it existed. The caller must update the
@@ -120,7 +122,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &ScopeId) -> Result<bool, Erro
 /// Returns the clients that have the scope as a default or optional scope.
 pub async fn used_by(on: &impl ReadSource, realm: &RealmId, id: &ScopeId) -> Result<Vec<ClientUuid>, Error> {
     let rows = on.rows(USED_BY, args![realm.as_str(), id.as_str()]).await?;
-    rows.iter().map(|row| row.id(USED_BY, 0)).collect()
+    rows.iter().map(|row| row.id(col!(USED_BY.client_id))).collect()
 }
 
 /// Returns the realm's default (first) and optional (second) client scopes for new clients, in order.
@@ -128,8 +130,8 @@ pub async fn of_realm(on: &impl ReadSource, realm: &RealmId) -> Result<(Vec<Scop
     let mut defaults = Vec::new();
     let mut optionals = Vec::new();
     for row in on.rows(REALM_LIST, args![realm.as_str()]).await? {
-        let list = if row.bool(REALM_LIST, 1)? { &mut defaults } else { &mut optionals };
-        list.push(row.id(REALM_LIST, 0)?);
+        let list = if row.bool(col!(REALM_LIST.is_default))? { &mut defaults } else { &mut optionals };
+        list.push(row.id(col!(REALM_LIST.scope_id))?);
     }
     Ok((defaults, optionals))
 }
@@ -137,7 +139,7 @@ pub async fn of_realm(on: &impl ReadSource, realm: &RealmId) -> Result<(Vec<Scop
 /// Appends a scope to the realm's default or optional list, moving it from the other one if necessary.
 pub async fn add_to_realm(tx: &Tx, realm: &RealmId, id: &ScopeId, is_default: bool) -> Result<(), Error> {
     let last = tx.row(REALM_LAST, args![realm.as_str()]).await?;
-    let pos = last.map_or(Ok(0), |row| row.int(REALM_LAST, 0).map(|pos| pos + 1))?;
+    let pos = last.map_or(Ok(0), |row| row.int(col!(REALM_LAST.pos)).map(|pos| pos + 1))?;
     tx.exec(REALM_ADD, args![realm.as_str(), id.as_str(), is_default, pos]).await?;
     touch(tx, realm);
     Ok(())
@@ -159,6 +161,6 @@ fn to_doc(scope: &ClientScope) -> Result<String, Error> {
     doc::write(&ClientScope { scope_mappings: Vec::new(), ..scope.clone() })
 }
 
-fn from_row(sql: Sql, row: &Row) -> Result<Versioned<ClientScope>, Error> {
-    Ok(Versioned { value: doc::read(sql, row, 0)?, ver: row.int(sql, 1)? })
+fn from_row(row: &Row) -> Result<Versioned<ClientScope>, Error> {
+    Ok(Versioned { value: doc::read(row, col!([LIST, FIND].doc))?, ver: row.int(col!([LIST, FIND].ver))? })
 }

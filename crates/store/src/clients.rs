@@ -5,12 +5,13 @@ use keyraft_model::{Client, ClientUuid, RealmId, RoleId, text, workflow::EventKi
 use crate::{
     Error, ReadSource, RolesOf, Tx, Versioned, bulk,
     changes::ChangeKind,
+    columns::{AnyOf, Column, col},
     dependents::Rows,
     doc,
     resource_servers::cleanups::{self, DeletedEntity},
     role_lists,
     source::{Arg, Row, args},
-    sql::{Sql, statements},
+    sql::statements,
     workflows,
 };
 
@@ -24,7 +25,7 @@ statements! {
     SEARCH = "SELECT id, doc, ver FROM client \
                WHERE realm_id = $1 AND client_id_key LIKE $2 ESCAPE '!' ORDER BY client_id LIMIT $3 OFFSET $4";
     MENTIONING = "SELECT id, doc, ver FROM client WHERE realm_id = $1 AND doc LIKE $2 ESCAPE '!' ORDER BY id";
-    COUNT = "SELECT count(*) FROM client WHERE realm_id = $1";
+    COUNT = "SELECT count(*) AS total FROM client WHERE realm_id = $1";
     INSERT = "INSERT INTO client (realm_id, id, client_id, client_id_key, doc, ver) \
               VALUES ($1, $2, $3, $4, $5, $6)";
     UPDATE = "UPDATE client SET client_id = $4, client_id_key = $5, doc = $6, ver = ver + 1 \
@@ -38,6 +39,9 @@ statements! {
                   ON CONFLICT (realm_id, scope_id, client_id) DO NOTHING";
 }
 
+/// The statements that return clients.
+const CLIENTS: AnyOf = AnyOf(&[FIND, FIND_BY_CLIENT_ID, LIST, SEARCH, MENTIONING]);
+
 /// Finds a client by id, including a disabled one.
 pub async fn find(
     on: &impl ReadSource,
@@ -45,7 +49,7 @@ pub async fn find(
     id: &ClientUuid,
 ) -> Result<Option<Versioned<Client>>, Error> {
     let row = on.row(FIND, args![realm.as_str(), id.as_str()]).await?;
-    row.map(|row| from_row(on, realm, FIND, &row)).transpose()
+    row.map(|row| from_row(on, realm, &row)).transpose()
 }
 
 /// Finds a client by its case-sensitive RFC 6749 `client_id`, including a disabled one.
@@ -55,7 +59,7 @@ pub async fn find_by_client_id(
     client_id: &str,
 ) -> Result<Option<Versioned<Client>>, Error> {
     let row = on.row(FIND_BY_CLIENT_ID, args![realm.as_str(), client_id]).await?;
-    row.map(|row| from_row(on, realm, FIND_BY_CLIENT_ID, &row)).transpose()
+    row.map(|row| from_row(on, realm, &row)).transpose()
 }
 
 /// Returns a page of clients ordered by `client_id`, or all without `max`. `search` matches a case-insensitive
@@ -69,14 +73,14 @@ pub async fn list(
 ) -> Result<Vec<Versioned<Client>>, Error> {
     let max = max.filter(|max| *max >= 0).unwrap_or(i64::MAX);
     let first = first.max(0);
-    let (sql, rows) = match search {
-        None => (LIST, on.rows(LIST, args![realm.as_str(), max, first]).await?),
+    let rows = match search {
+        None => on.rows(LIST, args![realm.as_str(), max, first]).await?,
         Some(text) => {
             let pattern = crate::users::search::substring_pattern(&text::lower(text));
-            (SEARCH, on.rows(SEARCH, args![realm.as_str(), pattern, max, first]).await?)
+            on.rows(SEARCH, args![realm.as_str(), pattern, max, first]).await?
         }
     };
-    rows.iter().map(|row| from_row(on, realm, sql, row)).collect()
+    rows.iter().map(|row| from_row(on, realm, row)).collect()
 }
 
 /// Returns the clients that are always listed among a user's applications (`alwaysDisplayInConsole`).
@@ -101,12 +105,12 @@ pub async fn containing(on: &impl ReadSource, realm: &RealmId, part: &str) -> Re
 /// nor unsealed.
 async fn mentioning(on: &impl ReadSource, realm: &RealmId, pattern: &str) -> Result<Vec<Client>, Error> {
     let rows = on.rows(MENTIONING, args![realm.as_str(), pattern]).await?;
-    rows.iter().map(|row| Ok(from_row(on, realm, MENTIONING, row)?.value)).collect()
+    rows.iter().map(|row| Ok(from_row(on, realm, row)?.value)).collect()
 }
 
 /// Returns the number of clients in a realm.
 pub async fn count(on: &impl ReadSource, realm: &RealmId) -> Result<i64, Error> {
-    on.row(COUNT, args![realm.as_str()]).await?.map_or(Ok(0), |row| row.int(COUNT, 0))
+    on.row(COUNT, args![realm.as_str()]).await?.map_or(Ok(0), |row| row.int(col!(COUNT.total)))
 }
 
 /// Inserts a client and returns its version.
@@ -179,7 +183,7 @@ pub async fn delete_for_replacement(tx: &Tx, realm: &RealmId, id: &ClientUuid) -
         tx.exec(sql, args![realm.as_str(), id.as_str()]).await?;
     }
     let deleted = tx.row(DELETE, args![realm.as_str(), id.as_str()]).await?;
-    let ver = deleted.map(|row| row.int(DELETE, 0)).transpose()?;
+    let ver = deleted.map(|row| row.int(col!(DELETE.ver))).transpose()?;
     tx.changed(
         ChangeKind::Client,
         realm.as_str(),
@@ -192,7 +196,7 @@ pub async fn delete_for_replacement(tx: &Tx, realm: &RealmId, id: &ClientUuid) -
 /// Returns the ids of a client's roles.
 pub(crate) async fn role_ids(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Result<Vec<RoleId>, Error> {
     let rows = tx.rows(LIST_ROLES, args![realm.as_str(), id.as_str()]).await?;
-    rows.iter().map(|row| row.id(LIST_ROLES, 0)).collect()
+    rows.iter().map(|row| row.id(col!(LIST_ROLES.id))).collect()
 }
 
 /// Returns the scope mappings of all clients of a realm, ordered by client.
@@ -201,7 +205,11 @@ pub async fn all_scope_mappings(
     realm: &RealmId,
 ) -> Result<Vec<(ClientUuid, RoleId)>, Error> {
     let rows = on.rows(ALL_SCOPE_MAPPINGS, args![realm.as_str()]).await?;
-    rows.iter().map(|row| Ok((row.id(ALL_SCOPE_MAPPINGS, 0)?, row.id(ALL_SCOPE_MAPPINGS, 1)?))).collect()
+    rows.iter()
+        .map(|row| {
+            Ok((row.id(col!(ALL_SCOPE_MAPPINGS.client_id))?, row.id(col!(ALL_SCOPE_MAPPINGS.role_id))?))
+        })
+        .collect()
 }
 
 /// Returns the rows that record which client scopes a client uses. They are queried when a scope is deleted.
@@ -210,10 +218,20 @@ fn uses(realm: &RealmId, client: &Client) -> Vec<Vec<Arg>> {
     scopes.map(|scope| args![realm.as_str(), scope.as_str(), client.id.as_str()]).collect()
 }
 
-fn from_row(on: &impl ReadSource, realm: &RealmId, sql: Sql, row: &Row) -> Result<Versioned<Client>, Error> {
-    let key = key(realm, &row.text(sql, 0)?);
-    let value = doc::read_sealed(on.sealer(), "client", &key, sql, row, 1)?;
-    Ok(Versioned { value, ver: row.int(sql, 2)? })
+fn from_row(on: &impl ReadSource, realm: &RealmId, row: &Row) -> Result<Versioned<Client>, Error> {
+    let value = open(on, realm, &row.text(col!(CLIENTS.id))?, row, col!(CLIENTS.doc))?;
+    Ok(Versioned { value, ver: row.int(col!(CLIENTS.ver))? })
+}
+
+/// Reads the client `id` from a column with its document, opening its secrets.
+fn open(
+    on: &impl ReadSource,
+    realm: &RealmId,
+    id: &str,
+    row: &Row,
+    doc: Column<'_>,
+) -> Result<Client, Error> {
+    doc::read_sealed(on.sealer(), "client", &key(realm, id), row, doc)
 }
 
 fn key(realm: &RealmId, id: &str) -> String {

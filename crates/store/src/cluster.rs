@@ -3,7 +3,7 @@
 //! The row of an epoch is inserted once; a later writer reads the first writer's row. The strings are the caller's JSON
 //! and are opaque here.
 
-use crate::{Db, Error, ReadSource, clock, source::args, sql::statements};
+use crate::{Db, Error, ReadSource, clock, columns::col, source::args, sql::statements};
 
 statements! {
     NEWEST = "SELECT epoch, name, founders, members, members_at FROM cluster_epoch ORDER BY epoch DESC LIMIT 1";
@@ -35,11 +35,11 @@ pub async fn newest(on: &impl ReadSource) -> Result<Option<Epoch>, Error> {
     let row = on.row(NEWEST, args![]).await?;
     let epoch = |row: &crate::source::Row| {
         Ok(Epoch {
-            epoch: row.int(NEWEST, 0)?,
-            name: row.text(NEWEST, 1)?,
-            founders: row.text(NEWEST, 2)?,
-            members: row.text(NEWEST, 3)?,
-            members_at: row.int(NEWEST, 4)?,
+            epoch: row.int(col!(NEWEST.epoch))?,
+            name: row.text(col!(NEWEST.name))?,
+            founders: row.text(col!(NEWEST.founders))?,
+            members: row.text(col!(NEWEST.members))?,
+            members_at: row.int(col!(NEWEST.members_at))?,
         })
     };
     row.as_ref().map(epoch).transpose()

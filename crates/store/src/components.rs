@@ -3,10 +3,12 @@
 use keyraft_model::{Component, ComponentId, RealmId};
 
 use crate::{
-    Error, ReadSource, Tx, Versioned, bulk, doc,
+    Error, ReadSource, Tx, Versioned, bulk,
+    columns::{Column, col},
+    doc,
     realm_journal::JournalEntry,
     source::{Row, args},
-    sql::{Sql, statements},
+    sql::statements,
 };
 
 statements! {
@@ -21,7 +23,7 @@ statements! {
 
 /// Returns all components of a realm, ordered by provider type and name.
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<Component>>, Error> {
-    on.rows(LIST, args![realm.as_str()]).await?.iter().map(|row| from_row(on, realm, LIST, row)).collect()
+    on.rows(LIST, args![realm.as_str()]).await?.iter().map(|row| from_row(on, realm, row)).collect()
 }
 
 /// Finds a component by id.
@@ -31,7 +33,7 @@ pub async fn find(
     id: &ComponentId,
 ) -> Result<Option<Versioned<Component>>, Error> {
     let row = on.row(FIND, args![realm.as_str(), id.as_str()]).await?;
-    row.map(|row| from_row(on, realm, FIND, &row)).transpose()
+    row.map(|row| from_row(on, realm, &row)).transpose()
 }
 
 /// Inserts a component and returns its version.
@@ -68,7 +70,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, component: &Component, ver: i64) -
     let args = args![realm.as_str(), id, ver, &component.provider_type, name, &component.parent_id, doc];
     let row = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?;
     touch(tx, realm);
-    row.int(UPDATE, 0)
+    row.int(col!(UPDATE.ver))
 }
 
 /// Deletes a component with its children, and returns whether it existed.
@@ -77,7 +79,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &ComponentId) -> Result<bool, 
     let mut is_gone = false;
     while let Some(id) = to_delete.pop() {
         for row in tx.rows(CHILDREN, args![realm.as_str(), id.as_str()]).await? {
-            to_delete.push(row.id(CHILDREN, 0)?);
+            to_delete.push(row.id(col!(CHILDREN.id))?);
         }
         is_gone |= tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0;
     }
@@ -97,15 +99,20 @@ fn touch(tx: &Tx, realm: &RealmId) {
 }
 
 /// Reads a component from a row that starts with its id, `doc` and version.
-pub(crate) fn from_row(
+fn from_row(on: &impl ReadSource, realm: &RealmId, row: &Row) -> Result<Versioned<Component>, Error> {
+    let value = open(on, realm, &row.text(col!([LIST, FIND].id))?, row, col!([LIST, FIND].doc))?;
+    Ok(Versioned { value, ver: row.int(col!([LIST, FIND].ver))? })
+}
+
+/// Reads the component `id` from a column with its document, opening its secrets.
+pub(crate) fn open(
     on: &impl ReadSource,
     realm: &RealmId,
-    sql: Sql,
+    id: &str,
     row: &Row,
-) -> Result<Versioned<Component>, Error> {
-    let key = key(realm, &row.text(sql, 0)?);
-    let value = doc::read_sealed(on.sealer(), "component", &key, sql, row, 1)?;
-    Ok(Versioned { value, ver: row.int(sql, 2)? })
+    doc: Column<'_>,
+) -> Result<Component, Error> {
+    doc::read_sealed(on.sealer(), "component", &key(realm, id), row, doc)
 }
 
 fn key(realm: &RealmId, id: &str) -> String {

@@ -2,7 +2,7 @@
 
 use keyraft_model::{ClientUuid, Consent, RealmId, UserId};
 
-use crate::{Error, ReadSource, Tx, doc, source::args, sql::statements, users::touch};
+use crate::{Error, ReadSource, Tx, columns::col, doc, source::args, sql::statements, users::touch};
 
 statements! {
     LIST = "SELECT doc FROM consent WHERE realm_id = $1 AND usr_id = $2 ORDER BY client_id";
@@ -15,7 +15,7 @@ statements! {
 /// Returns all consents of a user, ordered by client.
 pub async fn list(on: &impl ReadSource, realm: &RealmId, user: &UserId) -> Result<Vec<Consent>, Error> {
     let rows = on.rows(LIST, args![realm.as_str(), user.as_str()]).await?;
-    rows.iter().map(|row| doc::read(LIST, row, 0)).collect()
+    rows.iter().map(|row| doc::read(row, col!(LIST.doc))).collect()
 }
 
 /// Finds a user's consent for one client.
@@ -26,7 +26,7 @@ pub async fn find(
     client: &ClientUuid,
 ) -> Result<Option<Consent>, Error> {
     let row = on.row(FIND, args![realm.as_str(), user.as_str(), client.as_str()]).await?;
-    row.map(|row| doc::read(FIND, &row, 0)).transpose()
+    row.map(|row| doc::read(&row, col!(FIND.doc))).transpose()
 }
 
 /// Stores a user's consent for a client, replacing any earlier one.

@@ -5,9 +5,12 @@ use std::collections::HashSet;
 use keyraft_model::{Credential, CredentialId, RealmId, UserId};
 
 use crate::{
-    Error, ReadSource, Tx, Versioned, bulk, doc,
+    Error, ReadSource, Tx, Versioned, bulk,
+    columns::{AnyOf, col},
+    doc,
     source::{Arg, Row, args},
-    sql::{Sql, statements},
+    sql::statements,
+    users::holdings,
     users::touch,
 };
 
@@ -25,6 +28,9 @@ statements! {
              $63, $64, $65, $66, $67, $68, $69, $70, $71, $72, $73, $74, $75, $76, $77, $78, $79, $80, $81, $82, \
              $83, $84, $85, $86, $87, $88, $89, $90, $91, $92, $93, $94, $95, $96, $97, $98, $99, $100, $101, $102)";
 }
+
+/// The statements that return credentials.
+const CREDENTIALS: AnyOf = AnyOf(&[LIST, holdings::CREDENTIALS]);
 
 /// The number of users that [`holders`] queries in one statement.
 const USERS_PER_QUERY: usize = 100;
@@ -123,7 +129,7 @@ pub async fn update_without_invalidation(
     let doc = doc::write_sealed(tx.sealer(), "credential", &key(realm, user, id), credential)?;
     let args = args![realm.as_str(), user.as_str(), id, ver, &credential.kind, credential.priority, doc];
     let row = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?;
-    row.int(UPDATE, 0)
+    row.int(col!(UPDATE.ver))
 }
 
 /// Deletes a credential and returns whether it existed.
@@ -170,9 +176,9 @@ pub async fn sample(
     let rows = on.rows(SAMPLE, args![realm.as_str(), kind, max]).await?;
     rows.iter()
         .map(|row| {
-            let user = UserId::from(row.text(SAMPLE, 0)?);
-            let id = row.text(SAMPLE, 1)?;
-            doc::read_sealed(on.sealer(), "credential", &key(realm, &user, &id), SAMPLE, row, 2)
+            let user = UserId::from(row.text(col!(SAMPLE.usr_id))?);
+            let id = row.text(col!(SAMPLE.id))?;
+            doc::read_sealed(on.sealer(), "credential", &key(realm, &user, &id), row, col!(SAMPLE.doc))
         })
         .collect()
 }
@@ -189,7 +195,7 @@ pub async fn holders(
         let mut args = args![realm.as_str(), kind];
         args.extend((0..USERS_PER_QUERY).map(|at| Arg::from(users.get(at).map_or("", |user| user.as_str()))));
         for row in on.rows(HOLDERS, args).await? {
-            holders.insert(row.id(HOLDERS, 0)?);
+            holders.insert(row.id(col!(HOLDERS.usr_id))?);
         }
     }
     Ok(holders)
@@ -201,10 +207,9 @@ pub(crate) fn from_row(
     user: &UserId,
     row: &Row,
 ) -> Result<Versioned<Credential>, Error> {
-    let sql: Sql = LIST;
-    let key = key(realm, user, &row.text(sql, 0)?);
-    let value = doc::read_sealed(on.sealer(), "credential", &key, sql, row, 1)?;
-    Ok(Versioned { value, ver: row.int(sql, 2)? })
+    let key = key(realm, user, &row.text(col!(CREDENTIALS.id))?);
+    let value = doc::read_sealed(on.sealer(), "credential", &key, row, col!(CREDENTIALS.doc))?;
+    Ok(Versioned { value, ver: row.int(col!(CREDENTIALS.ver))? })
 }
 
 fn key(realm: &RealmId, user: &UserId, id: &str) -> String {

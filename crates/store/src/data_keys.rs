@@ -1,6 +1,6 @@
 //! Data keys, wrapped by a master key that the database never sees. The table also holds the [layout](crate::layout).
 
-use crate::{Db, Error, ReadSource, clock, source::args, sql::statements};
+use crate::{Db, Error, ReadSource, clock, columns::col, source::args, sql::statements};
 
 statements! {
     LIST = "SELECT id, wrapped FROM data_key WHERE id <> 'layout' ORDER BY created_ms DESC, id";
@@ -22,7 +22,9 @@ pub struct WrappedKey {
 /// Returns all data keys, newest first.
 pub async fn list(on: &impl ReadSource) -> Result<Vec<WrappedKey>, Error> {
     let rows = on.rows(LIST, args![]).await?;
-    rows.iter().map(|row| Ok(WrappedKey { id: row.text(LIST, 0)?, wrapped: row.text(LIST, 1)? })).collect()
+    rows.iter()
+        .map(|row| Ok(WrappedKey { id: row.text(col!(LIST.id))?, wrapped: row.text(col!(LIST.wrapped))? }))
+        .collect()
 }
 
 /// Inserts the first data key unless one exists. If two nodes start at once, one key wins and both read it.

@@ -7,7 +7,7 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use crate::{Error, Sql, bulk, liveness, source::Arg};
+use crate::{Error, Sql, bulk, columns::Column, liveness, source::Arg};
 
 /// The most writes that wait.
 const MAX_WRITES: usize = 512;
@@ -15,6 +15,8 @@ const MAX_WRITES: usize = 512;
 const MAX_PREPARED_WRITES: usize = 32;
 /// The end of a statement that returns the version of the row that it changes. No other result is supported.
 const RETURNING_VERSION: &str = " RETURNING ver";
+/// The column that such a statement returns when it runs by itself.
+pub(crate) const RETURNED_VERSION: Column<'static> = Column::of_composed("ver");
 
 /// The position of a write in its transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -92,6 +94,11 @@ impl Group {
         let value = if self.returns_version { "COALESCE(max(ver), 0)" } else { "count(*)" };
         format!("(SELECT {value} FROM w{position})")
     }
+
+    /// Returns the name of the column in which a joined statement returns the number of the group at that position.
+    pub(crate) fn column_name(position: usize) -> String {
+        format!("n{position}")
+    }
 }
 
 /// The writes of a transaction that have not been sent.
@@ -168,8 +175,10 @@ impl Deferred {
             expressions.push(format!("w{position} AS ({}{returning})", with_rows(group.sql.text, &rows)));
         }
         // Reading each result makes PostgreSQL run the expressions in order.
-        let numbers: Vec<_> =
-            groups.iter().enumerate().map(|(position, group)| group.number(position)).collect();
+        let mut numbers = Vec::new();
+        for (position, group) in groups.iter().enumerate() {
+            numbers.push(format!("{} AS {}", group.number(position), Group::column_name(position)));
+        }
         let joined = format!("WITH {} SELECT {}", expressions.join(", "), numbers.join(", "));
         Some(Statement { sql, joined: Some(joined), args, groups })
     }
@@ -280,7 +289,8 @@ mod tests {
             "WITH w0 AS (INSERT INTO usr_grp (usr_id, grp_id) VALUES ($1, $2), ($3, $4) ON CONFLICT DO NOTHING RETURNING 1), \
              w1 AS (UPDATE usr SET ver = ver + 1 WHERE id = $5 AND id = $5 RETURNING ver), \
              w2 AS (INSERT INTO change (id, ver) VALUES ($6, (SELECT COALESCE(max(ver), 0) FROM w1)) RETURNING 1) \
-             SELECT (SELECT count(*) FROM w0), (SELECT COALESCE(max(ver), 0) FROM w1), (SELECT count(*) FROM w2)"
+             SELECT (SELECT count(*) FROM w0) AS n0, (SELECT COALESCE(max(ver), 0) FROM w1) AS n1, \
+             (SELECT count(*) FROM w2) AS n2"
         );
         assert_eq!(statement.args, args!["u", "$1", "u", "h", "u", "c"]);
         assert!(deferred.is_empty());

@@ -2,7 +2,7 @@
 
 use keyraft_model::{ComponentId, RealmId, UnixMs};
 
-use crate::{Error, ReadSource, Tx, source::args, sql::statements};
+use crate::{Error, ReadSource, Tx, columns::col, source::args, sql::statements};
 
 statements! {
     PROVIDERS = "SELECT realm_id, id, ver FROM component WHERE kind = $1 ORDER BY realm_id, id";
@@ -30,7 +30,13 @@ pub struct SyncLease {
 pub async fn providers(on: &impl ReadSource, kind: &str) -> Result<Vec<(RealmId, ComponentId, i64)>, Error> {
     let rows = on.rows(PROVIDERS, args![kind]).await?;
     rows.iter()
-        .map(|row| Ok((row.id(PROVIDERS, 0)?, row.id(PROVIDERS, 1)?, row.int(PROVIDERS, 2)?)))
+        .map(|row| {
+            Ok((
+                row.id(col!(PROVIDERS.realm_id))?,
+                row.id(col!(PROVIDERS.id))?,
+                row.int(col!(PROVIDERS.ver))?,
+            ))
+        })
         .collect()
 }
 
@@ -41,7 +47,7 @@ pub async fn find(
     id: &ComponentId,
 ) -> Result<Option<(UnixMs, String)>, Error> {
     let row = on.row(FIND, args![realm.as_str(), id.as_str()]).await?;
-    row.map(|row| Ok((UnixMs(row.int(FIND, 0)?), row.text(FIND, 1)?))).transpose()
+    row.map(|row| Ok((UnixMs(row.int(col!(FIND.held_until_ms))?), row.text(col!(FIND.doc))?))).transpose()
 }
 
 /// Acquires the lease and returns the provider's document; `None` if another sync holds it.
@@ -55,7 +61,7 @@ pub async fn acquire(
     let id = lease.provider.as_str();
     tx.exec(CREATE, args![realm, id]).await?;
     let row = tx.row(ACQUIRE, args![realm, id, &lease.holder, until.0, now.0]).await?;
-    row.map(|row| row.text(ACQUIRE, 0)).transpose()
+    row.map(|row| row.text(col!(ACQUIRE.doc))).transpose()
 }
 
 /// Stores the document and a new end of the lease. Returns `false` if the lease is lost.

@@ -3,7 +3,7 @@
 use keyraft_model::Secrets;
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{Error, Sql, source::Row};
+use crate::{Error, columns::Column, source::Row};
 
 /// A value with the version of its row, which an update must present.
 #[derive(Clone, Debug, PartialEq)]
@@ -55,10 +55,9 @@ pub(crate) fn write<T: Serialize>(value: &T) -> Result<String, Error> {
 }
 
 /// Deserializes an entity from its `doc` in column `column`.
-pub(crate) fn read<T: DeserializeOwned>(sql: Sql, row: &Row, column: usize) -> Result<T, Error> {
-    let text = row.text(sql, column)?;
-    serde_json::from_str(&text)
-        .map_err(|source| Error::Corrupt { statement: sql.name, source: Box::new(source) })
+pub(crate) fn read<T: DeserializeOwned>(row: &Row, column: Column<'_>) -> Result<T, Error> {
+    let text = row.text(column)?;
+    serde_json::from_str(&text).map_err(|error| row.corrupt(error))
 }
 
 /// Serializes an entity as its `doc`, sealing its secrets.
@@ -85,14 +84,13 @@ pub(crate) fn read_sealed<T>(
     sealer: &dyn Sealer,
     table: &str,
     key: &str,
-    sql: Sql,
     row: &Row,
-    column: usize,
+    column: Column<'_>,
 ) -> Result<T, Error>
 where
     T: Secrets + DeserializeOwned,
 {
-    open(sealer, table, key, read(sql, row, column)?)
+    open(sealer, table, key, read(row, column)?)
 }
 
 /// Opens the secrets of an entity, or of a part of it.

@@ -7,11 +7,15 @@ use keyraft_model::{RealmId, UnixMs};
 
 use crate::{
     Error, ReadSource, Sql,
+    columns::{AnyOf, col},
     source::{Arg, args},
+    webhook_messages, workflows,
 };
 
 /// The number of queues in one statement.
 const QUEUES: usize = 16;
+/// The [`first_due`] statements.
+const FIRST_DUE: AnyOf = AnyOf(&[webhook_messages::QUEUES_DUE, workflows::RUNS_DUE]);
 
 /// The realm, the owner and the first `due_ms` from `$1` to `$2` of [`QUEUES`] queues in a table.
 macro_rules! first_due {
@@ -24,7 +28,7 @@ macro_rules! first_due {
     };
     ($table:literal, $owner:literal, $realm:literal, $id:literal) => {
         concat!(
-            "SELECT realm_id, ", $owner, ", due_ms FROM (SELECT realm_id, ", $owner, ", due_ms FROM ", $table,
+            "SELECT realm_id, ", $owner, " AS owner_id, due_ms FROM (SELECT realm_id, ", $owner, ", due_ms FROM ", $table,
             " WHERE realm_id = $", $realm, " AND ", $owner, " = $", $id,
             " AND due_ms >= $1 AND due_ms <= $2 ORDER BY due_ms LIMIT 1) AS page"
         )
@@ -54,9 +58,9 @@ pub(crate) async fn find(
         args.resize(2 + 2 * QUEUES, Arg::from(""));
         for row in on.rows(sql, args).await? {
             found.push(DueQueue {
-                realm: row.id(sql, 0)?,
-                owner: row.text(sql, 1)?,
-                first: UnixMs(row.int(sql, 2)?),
+                realm: row.id(col!(FIRST_DUE.realm_id))?,
+                owner: row.text(col!(FIRST_DUE.owner_id))?,
+                first: UnixMs(row.int(col!(FIRST_DUE.due_ms))?),
             });
         }
     }

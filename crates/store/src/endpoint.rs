@@ -28,8 +28,8 @@ use crate::{
 
 /// A setting that is sent at connection start. Poolers reject or drop it, so only a direct connection reads it back.
 const MARKER: (&str, &str) = ("keyraft.direct", "on");
-const INSPECT: &str =
-    "SELECT version(), pg_is_in_recovery(), current_setting('transaction_read_only') = 'off'";
+const INSPECT: &str = "SELECT version() AS version, pg_is_in_recovery() AS is_standby, \
+                       current_setting('transaction_read_only') = 'off' AS is_writable";
 const READ_MARKER: &str = "COALESCE(current_setting('keyraft.direct', true), '') = 'on'";
 const STANDBY: &str = "the database server is a standby";
 
@@ -164,16 +164,16 @@ pub(crate) fn rejects_marker(error: &sqlx::Error) -> bool {
 
 /// Runs `prefix`, then [`INSPECT`], in one round trip.
 async fn status(connection: &mut PgConnection, prefix: &str, is_marked: bool) -> Result<Status, sqlx::Error> {
-    let query = format!("{prefix}{INSPECT}, {}", if is_marked { READ_MARKER } else { "false" });
+    let query = format!("{prefix}{INSPECT}, {} AS is_direct", if is_marked { READ_MARKER } else { "false" });
     let rows = sqlx::raw_sql(AssertSqlSafe(query)).fetch_all(connection).await?;
     let row = rows.first().ok_or(sqlx::Error::RowNotFound)?;
-    let version: String = row.try_get(0)?;
+    let version: String = row.try_get("version")?;
     Ok(Status {
         flavor: if version.contains("CockroachDB") { DbFlavor::Cockroach } else { DbFlavor::Postgres },
         version,
-        is_standby: row.try_get(1)?,
-        is_writable: row.try_get(2)?,
-        is_direct: row.try_get(3)?,
+        is_standby: row.try_get("is_standby")?,
+        is_writable: row.try_get("is_writable")?,
+        is_direct: row.try_get("is_direct")?,
     })
 }
 

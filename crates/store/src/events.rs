@@ -5,7 +5,9 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use keyraft_model::{Event, RealmId, UnixMs, text::lower};
 
 use crate::{
-    Db, Error, ReadSource, Sql, Tx, bulk, doc,
+    Db, Error, ReadSource, Sql, Tx, admin_events, bulk,
+    columns::{AnyOf, Column, col},
+    doc,
     source::{Arg, Row, args},
     sql::statements,
     webhook_messages::{self, WebhookMessage},
@@ -26,7 +28,7 @@ statements! {
               ORDER BY at_ms, pos, id LIMIT $11";
     FIND = "SELECT doc FROM event WHERE realm_id = $1 AND id = $2";
     // Unauthenticated callers choose the client of a failure, so only successes are grouped by client.
-    HOURLY = "SELECT hour_ms, outcome, signed_in_to, count(*) FROM (\
+    HOURLY = "SELECT hour_ms, outcome, signed_in_to, count(*) AS total FROM (\
               SELECT at_ms - (at_ms - $2) % 3600000 AS hour_ms, \
               CASE WHEN kind IN ('LOGIN', 'LOGIN_ERROR') THEN kind ELSE '' END AS outcome, \
               CASE WHEN kind = 'LOGIN' THEN client_id ELSE '' END AS signed_in_to \
@@ -35,6 +37,9 @@ statements! {
     DELETE_BEFORE = "DELETE FROM event WHERE (realm_id, id) IN (SELECT realm_id, id FROM event \
                      WHERE realm_id = $1 AND at_ms >= $2 AND at_ms < $3 ORDER BY at_ms LIMIT $4) RETURNING at_ms";
 }
+
+/// The statements that an [`EventCursor`] continues.
+const PAGES: AnyOf = AnyOf(&[NEWEST, OLDEST, admin_events::NEWEST, admin_events::OLDEST]);
 
 /// The number of rows that one statement deletes.
 const BATCH: u16 = 500;
@@ -120,8 +125,12 @@ impl EventCursor {
         }
     }
 
-    pub(crate) fn of(sql: Sql, row: &Row) -> Result<Self, Error> {
-        Ok(Self { at: row.int(sql, 0)?, pos: row.int(sql, 1)?, id: row.text(sql, 2)? })
+    pub(crate) fn of(row: &Row) -> Result<Self, Error> {
+        Ok(Self {
+            at: row.int(col!(PAGES.at_ms))?,
+            pos: row.int(col!(PAGES.pos))?,
+            id: row.text(col!(PAGES.id))?,
+        })
     }
 
     pub(crate) fn parts(&self) -> (i64, i64, &str) {
@@ -201,8 +210,10 @@ pub async fn list(
     ];
     let rows = on.rows(sql.uncached(), args).await?;
     let is_full = i64::try_from(rows.len()).is_ok_and(|count| count == limit);
-    let end = rows.last().filter(|_| is_full).map(|row| EventCursor::of(sql, row)).transpose()?;
-    let stored = |row| Ok(StoredEvent { id: Row::text(row, sql, 2)?, event: doc::read(sql, row, 3)? });
+    let end = rows.last().filter(|_| is_full).map(EventCursor::of).transpose()?;
+    let stored = |row: &Row| {
+        Ok(StoredEvent { id: row.text(col!(PAGES.id))?, event: doc::read(row, col!(PAGES.doc))? })
+    };
     let mut page: Vec<StoredEvent> = rows.iter().map(stored).collect::<Result<_, Error>>()?;
     if !filter.entered_name.is_empty() {
         let wanted = lower(&filter.entered_name);
@@ -214,7 +225,7 @@ pub async fn list(
 /// Finds an event by id.
 pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &str) -> Result<Option<StoredEvent>, Error> {
     let row = on.row(FIND, args![realm.as_str(), id]).await?;
-    row.map(|row| Ok(StoredEvent { id: id.to_owned(), event: doc::read(FIND, &row, 0)? })).transpose()
+    row.map(|row| Ok(StoredEvent { id: id.to_owned(), event: doc::read(&row, col!(FIND.doc))? })).transpose()
 }
 
 /// Counts the newest `limit` events since `from`, in hours that start at `from`.
@@ -227,10 +238,10 @@ pub async fn count_hourly(
     let rows = on.rows(HOURLY.uncached(), args![realm.as_str(), from.0, limit]).await?;
     let read = |row: &Row| {
         Ok(HourlyCount {
-            hour: UnixMs(row.int(HOURLY, 0)?),
-            kind: row.text(HOURLY, 1)?,
-            client_id: row.text(HOURLY, 2)?,
-            count: row.int(HOURLY, 3)?,
+            hour: UnixMs(row.int(col!(HOURLY.hour_ms))?),
+            kind: row.text(col!(HOURLY.outcome))?,
+            client_id: row.text(col!(HOURLY.signed_in_to))?,
+            count: row.int(col!(HOURLY.total))?,
         })
     };
     rows.iter().map(read).collect()
@@ -241,18 +252,25 @@ pub async fn count_hourly(
 /// # Errors
 /// [`Error::Unavailable`]; the next call deletes the remaining rows.
 pub async fn delete_before(db: &Db, realm: &RealmId, before: UnixMs) -> Result<u64, Error> {
-    delete(db, DELETE_BEFORE, realm, before).await
+    delete(db, DELETE_BEFORE, col!(DELETE_BEFORE.at_ms), realm, before).await
 }
 
 /// Deletes in batches, oldest first. Each starts where the last one ended, so as not to step over deleted rows.
-pub(crate) async fn delete(db: &Db, sql: Sql, realm: &RealmId, before: UnixMs) -> Result<u64, Error> {
+pub(crate) async fn delete(
+    db: &Db,
+    sql: Sql,
+    time: Column<'_>,
+    realm: &RealmId,
+    before: UnixMs,
+) -> Result<u64, Error> {
     let mut deleted = 0;
     let mut from = i64::MIN;
     loop {
         let args = args![realm.as_str(), from, before.0, i64::from(BATCH)];
         let rows = db.rows_autocommit(sql.uncached(), args).await?;
         for row in &rows {
-            (deleted, from) = (deleted + 1, from.max(row.int(sql, 0)?));
+            deleted += 1;
+            from = from.max(row.int(time)?);
         }
         if rows.len() < usize::from(BATCH) {
             return Ok(deleted);

@@ -75,11 +75,11 @@ pub async fn find_users(
 /// Returns the groups with a direct member whose id passes the test.
 pub async fn groups_with_member(db: &Db, realm: &RealmId, test: &TextTest) -> Result<Vec<GroupId>, Error> {
     let rows = selection::groups_with_member(realm, test).run(db, GROUPS).await?;
-    rows.iter().map(|row| row.id(GROUPS, 0)).collect()
+    rows.iter().map(|row| row.id(selection::GROUP_ID)).collect()
 }
 
 async fn read(db: &Db, statement: Composer) -> Result<Vec<User>, Error> {
-    statement.run(db, USERS).await?.iter().map(|row| doc::read(USERS, row, 0)).collect()
+    statement.run(db, USERS).await?.iter().map(|row| doc::read(row, selection::USER_DOC)).collect()
 }
 
 async fn count(
@@ -92,7 +92,7 @@ async fn count(
         users::count(db, realm, &UserQuery::default()).await?
     } else {
         let rows = selection::count(realm, scope, filter).run(db, USERS).await?;
-        rows.first().map_or(Ok(0), |row| row.int(USERS, 0))?
+        rows.first().map_or(Ok(0), |row| row.int(selection::TOTAL))?
     };
     Ok(usize::try_from(count).unwrap_or(0))
 }

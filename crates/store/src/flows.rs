@@ -3,7 +3,9 @@
 use keyraft_model::{AuthenticatorConfig, Flow, FlowId, RealmId};
 
 use crate::{
-    Error, ReadSource, Tx, Versioned, bulk, doc,
+    Error, ReadSource, Tx, Versioned, bulk,
+    columns::{Column, col},
+    doc,
     realm_journal::JournalEntry,
     source::{Row, args},
     sql::{Sql, statements},
@@ -25,7 +27,9 @@ statements! {
 /// Returns all flows and sub-flows of a realm, ordered by alias.
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<Flow>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
-    rows.iter().map(|row| Ok(Versioned { value: doc::read(LIST, row, 0)?, ver: row.int(LIST, 1)? })).collect()
+    rows.iter()
+        .map(|row| Ok(Versioned { value: doc::read(row, col!(LIST.doc))?, ver: row.int(col!(LIST.ver))? }))
+        .collect()
 }
 
 /// Inserts a flow with its executions and returns its version.
@@ -121,18 +125,19 @@ fn config_from_row(
     realm: &RealmId,
     row: &Row,
 ) -> Result<Versioned<AuthenticatorConfig>, Error> {
-    let value = open_config(on, realm, LIST_CONFIGS, row)?;
-    Ok(Versioned { value, ver: row.int(LIST_CONFIGS, 2)? })
+    let value = open_config(on, realm, &row.text(col!(LIST_CONFIGS.id))?, row, col!(LIST_CONFIGS.doc))?;
+    Ok(Versioned { value, ver: row.int(col!(LIST_CONFIGS.ver))? })
 }
 
 /// Reads a configuration from a row that starts with its id and `doc`.
 pub(crate) fn open_config(
     on: &impl ReadSource,
     realm: &RealmId,
-    sql: Sql,
+    id: &str,
     row: &Row,
+    doc: Column<'_>,
 ) -> Result<AuthenticatorConfig, Error> {
-    doc::read_sealed(on.sealer(), "authenticator_config", &key(realm, &row.text(sql, 0)?), sql, row, 1)
+    doc::read_sealed(on.sealer(), "authenticator_config", &key(realm, id), row, doc)
 }
 
 fn key(realm: &RealmId, id: &str) -> String {
@@ -150,7 +155,7 @@ async fn replace(
 ) -> Result<i64, Error> {
     let row = tx.row(sql, args![realm.as_str(), id.as_str(), ver, alias, doc]).await?;
     touch(tx, realm);
-    row.ok_or_else(|| Error::stale(sql))?.int(sql, 0)
+    row.ok_or_else(|| Error::stale(sql))?.int(col!([UPDATE, UPDATE_CONFIG].ver))
 }
 
 fn touch(tx: &Tx, realm: &RealmId) {

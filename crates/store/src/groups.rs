@@ -6,17 +6,18 @@ use keyraft_model::{Group, GroupId, RealmId, RoleId, User};
 
 use crate::{
     Error, ReadSource, Tx, Versioned, bulk, change_times,
+    columns::col,
     dependents::Rows,
     doc, role_lists,
     role_lists::RolesOf,
     source::{Row, args},
-    sql::{Sql, statements},
+    sql::statements,
 };
 
 statements! {
     LIST = "SELECT doc, ver FROM grp WHERE realm_id = $1 ORDER BY parent_id, name";
     /// The group, with its version, and its roles.
-    FIND = "SELECT doc, ver, CAST(0 AS BIGINT) FROM grp WHERE realm_id = $1 AND id = $2 \
+    pub(crate) FIND = "SELECT doc AS content, ver, CAST(0 AS BIGINT) AS is_role FROM grp WHERE realm_id = $1 AND id = $2 \
             UNION ALL SELECT role_id, 0, 1 FROM grp_role WHERE realm_id = $1 AND grp_id = $2 ORDER BY 3, 1";
     CHILDREN = "SELECT id FROM grp WHERE realm_id = $1 AND parent_id = $2 ORDER BY name";
     ID_BY_NAME = "SELECT id FROM grp WHERE realm_id = $1 AND parent_id = $2 AND name = $3";
@@ -28,16 +29,16 @@ statements! {
     DELETE_ROLES = "DELETE FROM grp_role WHERE realm_id = $1 AND grp_id = $2";
     MEMBERS = "SELECT u.doc, u.ver FROM usr_grp g JOIN usr u ON u.realm_id = g.realm_id AND u.id = g.usr_id \
                 WHERE g.realm_id = $1 AND g.grp_id = $2 ORDER BY u.username LIMIT $3 OFFSET $4";
-    COUNT_MEMBERS = "SELECT count(*) FROM usr_grp WHERE realm_id = $1 AND grp_id = $2";
+    COUNT_MEMBERS = "SELECT count(*) AS total FROM usr_grp WHERE realm_id = $1 AND grp_id = $2";
 }
 
 /// Returns all groups of a realm with their roles. Children may precede their parents.
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<Group>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
-    let mut groups = rows.iter().map(|row| from_row(LIST, row)).collect::<Result<Vec<_>, _>>()?;
+    let mut groups = rows.iter().map(from_row).collect::<Result<Vec<_>, _>>()?;
     let mut held: HashMap<String, Vec<RoleId>> = HashMap::new();
     for row in on.rows(ALL_ROLES, args![realm.as_str()]).await? {
-        held.entry(row.text(ALL_ROLES, 0)?).or_default().push(row.id(ALL_ROLES, 1)?);
+        held.entry(row.text(col!(ALL_ROLES.grp_id))?).or_default().push(row.id(col!(ALL_ROLES.role_id))?);
     }
     for group in &mut groups {
         group.value.roles = held.remove(group.value.id.as_str()).unwrap_or_default();
@@ -52,10 +53,9 @@ pub async fn find(
     id: &GroupId,
 ) -> Result<Option<Versioned<Group>>, Error> {
     let rows = on.rows(FIND, args![realm.as_str(), id.as_str()]).await?;
-    let Some((row, roles)) = role_lists::split_owner(FIND, &rows)? else { return Ok(None) };
-    let mut group = from_row(FIND, row)?;
-    group.value.roles = roles;
-    Ok(Some(group))
+    let Some((row, roles)) = role_lists::split_owner(&rows)? else { return Ok(None) };
+    let value = Group { roles, ..doc::read(row, col!(FIND.content))? };
+    Ok(Some(Versioned { value, ver: row.int(col!(FIND.ver))? }))
 }
 
 /// Returns the id of the group with that name below a group or an organization, or at the top level (`None`).
@@ -66,7 +66,7 @@ pub async fn find_id_by_name(
     name: &str,
 ) -> Result<Option<GroupId>, Error> {
     let row = on.row(ID_BY_NAME, args![realm.as_str(), parent.map_or("", GroupId::as_str), name]).await?;
-    row.map(|row| row.id(ID_BY_NAME, 0)).transpose()
+    row.map(|row| row.id(col!(ID_BY_NAME.id))).transpose()
 }
 
 /// Inserts a group with its roles and returns its version.
@@ -136,7 +136,7 @@ pub(crate) async fn children(tx: &Tx, realm: &RealmId, id: &GroupId) -> Result<V
     tx.rows(CHILDREN, args![realm.as_str(), id.as_str()])
         .await?
         .iter()
-        .map(|row| row.id(CHILDREN, 0))
+        .map(|row| row.id(col!(CHILDREN.id)))
         .collect()
 }
 
@@ -150,14 +150,16 @@ pub async fn members(
 ) -> Result<Vec<Versioned<User>>, Error> {
     let rows = on.rows(MEMBERS, args![realm.as_str(), id.as_str(), max.max(0), first.max(0)]).await?;
     rows.iter()
-        .map(|row| Ok(Versioned { value: doc::read(MEMBERS, row, 0)?, ver: row.int(MEMBERS, 1)? }))
+        .map(|row| {
+            Ok(Versioned { value: doc::read(row, col!(MEMBERS.doc))?, ver: row.int(col!(MEMBERS.ver))? })
+        })
         .collect()
 }
 
 /// Returns the number of a group's direct members.
 pub async fn count_members(on: &impl ReadSource, realm: &RealmId, id: &GroupId) -> Result<i64, Error> {
     let row = on.row(COUNT_MEMBERS, args![realm.as_str(), id.as_str()]).await?;
-    row.map_or(Ok(0), |row| row.int(COUNT_MEMBERS, 0))
+    row.map_or(Ok(0), |row| row.int(col!(COUNT_MEMBERS.total)))
 }
 
 fn parent(group: &Group) -> &str {
@@ -168,6 +170,6 @@ fn to_doc(group: &Group) -> Result<String, Error> {
     doc::write(&Group { roles: Vec::new(), ..group.clone() })
 }
 
-fn from_row(sql: Sql, row: &Row) -> Result<Versioned<Group>, Error> {
-    Ok(Versioned { value: doc::read(sql, row, 0)?, ver: row.int(sql, 1)? })
+fn from_row(row: &Row) -> Result<Versioned<Group>, Error> {
+    Ok(Versioned { value: doc::read(row, col!(LIST.doc))?, ver: row.int(col!(LIST.ver))? })
 }

@@ -9,10 +9,12 @@ use keyraft_model::{IdentityProvider, JsonList, ListKey, OrganizationId, Provide
 use serde_json::Value;
 
 use crate::{
-    Db, Error, ReadSource, Tx, clock, doc,
+    Db, Error, ReadSource, Tx, clock,
+    columns::col,
+    doc,
     layout::Layout,
     realm_journal::{self, JournalEntry},
-    realm_parts::Rows,
+    realm_parts::{PARTS, Rows},
     realms,
     source::args,
     sql::statements,
@@ -21,9 +23,11 @@ use crate::{
 
 statements! {
     /// The realm's document and the rows of one alias, in the columns of `realm_parts`.
-    FIND = "SELECT id, doc, ver, 'realm', '', '' FROM realm WHERE id = $1 \
+    pub(crate) FIND = "SELECT id, doc AS content, ver AS number, 'realm' AS part, '' AS label, '' AS sublabel \
+            FROM realm WHERE id = $1 \
             UNION ALL SELECT alias, doc, pos, list, '', '' FROM identity_provider WHERE realm_id = $1 AND alias = $2";
-    LIST = "SELECT alias, doc, pos, list, '', '' FROM identity_provider WHERE realm_id = $1";
+    pub(crate) LIST = "SELECT alias AS id, doc AS content, pos AS number, list AS part, '' AS label, '' AS sublabel \
+                       FROM identity_provider WHERE realm_id = $1";
     INSERT = "INSERT INTO identity_provider (realm_id, alias, list, pos, doc) VALUES ($1, $2, $3, $4, $5)";
     UPDATE = "UPDATE identity_provider SET doc = $5 WHERE realm_id = $1 AND alias = $2 AND list = $3 AND pos = $4";
     DELETE = "DELETE FROM identity_provider WHERE realm_id = $1 AND alias = $2 AND list = $3 AND pos = $4";
@@ -77,8 +81,8 @@ async fn find_rows(tx: &Tx, realm: &RealmId, alias: &str) -> Result<Option<Vec<E
     if tx.layout() < Layout::V2 || key(Some(alias)) != alias {
         return Ok(None);
     }
-    let mut rows = Rows::by_part(FIND, tx.rows(FIND, args![realm.as_str(), alias]).await?)?;
-    match rows.list("realm", |row| doc::read::<Realm>(FIND, row, 1))?.pop() {
+    let mut rows = Rows::by_part(tx.rows(FIND, args![realm.as_str(), alias]).await?)?;
+    match rows.list("realm", |row| doc::read::<Realm>(row, col!(FIND.content)))?.pop() {
         Some(document) if !has_entries(&document) => read(tx, realm, &mut rows).map(Some),
         _ => Ok(None),
     }
@@ -120,7 +124,7 @@ pub(crate) async fn store(tx: &Tx, realm: &Realm, is_new: bool) -> Result<Realm,
     if tx.layout() < Layout::V2 && rows.is_empty() {
         return Ok(realm.clone());
     }
-    let stored = read(tx, &realm.id, &mut Rows::by_part(LIST, rows)?)?;
+    let stored = read(tx, &realm.id, &mut Rows::by_part(rows)?)?;
     let wanted = wanted(&realm.identity_providers, &realm.identity_provider_mappers);
     write_differences(tx, &realm.id, stored, wanted).await?;
     Ok(Realm {
@@ -132,17 +136,16 @@ pub(crate) async fn store(tx: &Tx, realm: &Realm, is_new: bool) -> Result<Realm,
 
 /// Takes the providers and then the mappers from a realm's rows, each in the order of their list.
 pub(crate) fn read(on: &impl ReadSource, realm: &RealmId, rows: &mut Rows) -> Result<Vec<Entry>, Error> {
-    let sql = rows.sql;
     let mut entries = Vec::new();
     for list in [PROVIDER, MAPPER] {
         entries.extend(rows.list(list, |row| {
-            let key = row.text(sql, 0)?;
-            let mut value = doc::read(sql, row, 1)?;
+            let key = row.text(col!(PARTS.id))?;
+            let mut value = doc::read(row, col!(PARTS.content))?;
             if list == PROVIDER {
                 value =
                     only_entry(&doc::open(on.sealer(), TABLE, &format!("{realm}/{key}"), list_of(value))?);
             }
-            Ok(Entry { key, list, pos: row.int(sql, 2)?, value })
+            Ok(Entry { key, list, pos: row.int(col!(PARTS.number))?, value })
         })?);
     }
     Ok(entries)

@@ -3,7 +3,7 @@
 
 use keyraft_model::{Invitation, InvitationId, OrganizationId, RealmId, UnixMs, User, name_forms, text};
 
-use crate::{Error, ReadSource, Tx, doc, source::args, sql::statements, users::search};
+use crate::{Error, ReadSource, Tx, columns::col, doc, source::args, sql::statements, users::search};
 
 statements! {
     FIND = "SELECT doc FROM org_invitation WHERE realm_id = $1 AND id = $2";
@@ -42,7 +42,7 @@ pub async fn find(
     id: &InvitationId,
 ) -> Result<Option<Invitation>, Error> {
     let row = on.row(FIND, args![realm.as_str(), id.as_str()]).await?;
-    row.map(|row| doc::read(FIND, &row, 0)).transpose()
+    row.map(|row| doc::read(&row, col!(FIND.doc))).transpose()
 }
 
 /// Finds an organization's invitation for an email address (in any case and form), even if it has expired.
@@ -54,7 +54,7 @@ pub async fn find_by_email(
 ) -> Result<Option<Invitation>, Error> {
     for form in name_forms::usual_forms(email) {
         if let Some(row) = on.row(FIND_BY_EMAIL, args![realm.as_str(), organization.as_str(), form]).await? {
-            return doc::read(FIND_BY_EMAIL, &row, 0).map(Some);
+            return doc::read(&row, col!(FIND_BY_EMAIL.doc)).map(Some);
         }
     }
     Ok(None)
@@ -87,7 +87,7 @@ pub async fn list(
         first.max(0)
     ];
     let rows = on.rows(LIST.uncached(), args).await?;
-    rows.iter().map(|row| doc::read(LIST, row, 0)).collect()
+    rows.iter().map(|row| doc::read(row, col!(LIST.doc))).collect()
 }
 
 /// Returns a page of the invitations to all organizations of a realm, after an id.
@@ -97,7 +97,7 @@ pub async fn page(
     after: &InvitationId,
 ) -> Result<Vec<Invitation>, Error> {
     let rows = on.rows(PAGE, args![realm.as_str(), after.as_str()]).await?;
-    rows.iter().map(|row| doc::read(PAGE, row, 0)).collect()
+    rows.iter().map(|row| doc::read(row, col!(PAGE.doc))).collect()
 }
 
 /// Inserts an invitation.

@@ -153,7 +153,7 @@ impl KeycloakSnapshot {
                 refused(format!("{} failed: {error}", sql.name))
             }
         })?;
-        Ok(rows.into_iter().map(Row::Pg).collect())
+        Ok(rows.into_iter().map(|row| Row::of_pg(sql, row)).collect())
     }
 }
 

@@ -7,7 +7,7 @@
 //! The layout is a row of `data_key`. Release 0.2.0 knows no layouts, but does not start with a key that it cannot unwrap,
 //! and prints the key's name.
 
-use crate::{Db, Error, ReadSource, Tx, realms, source::args, sql::statements};
+use crate::{Db, Error, ReadSource, Tx, columns::col, realms, source::args, sql::statements};
 
 statements! {
     FIND = "SELECT created_ms FROM data_key WHERE id = 'layout'";
@@ -49,7 +49,7 @@ impl Layout {
 /// # Errors
 /// [`Error::Refused`] for the layout of a later release; [`Error::Unavailable`].
 pub async fn refresh(db: &Db) -> Result<Layout, Error> {
-    let layout = match db.row(FIND, args![]).await?.map(|row| row.int(FIND, 0)).transpose()? {
+    let layout = match db.row(FIND, args![]).await?.map(|row| row.int(col!(FIND.created_ms))).transpose()? {
         None => Layout::V1,
         Some(number) if number == Layout::V2.number() => Layout::V2,
         Some(number) => {
@@ -98,7 +98,7 @@ pub async fn withdraw(db: &Db) -> Result<(), Error> {
 /// Whether the latest layout was requested. A request of a later release is left to that release.
 pub async fn is_requested(on: &impl ReadSource) -> Result<bool, Error> {
     let row = on.row(FIND_REQUEST, args![REQUEST_NAME]).await?;
-    Ok(row.map(|row| row.int(FIND_REQUEST, 0)).transpose()? == Some(Layout::LATEST.number()))
+    Ok(row.map(|row| row.int(col!(FIND_REQUEST.ver))).transpose()? == Some(Layout::LATEST.number()))
 }
 
 /// Begins the latest layout. No node of an earlier release may be running, or able to join.

@@ -3,7 +3,7 @@
 mod renewal;
 
 pub use self::renewal::{LeaseLoss, LeaseRenewal};
-use crate::{Db, Error, Tx, clock, source::args, sql::statements};
+use crate::{Db, Error, Tx, clock, columns::col, source::args, sql::statements};
 
 statements! {
     TAKE = "INSERT INTO lease (name, holder, fence, until_ms) VALUES ($1, $2, 1, $3) \
@@ -22,7 +22,7 @@ statements! {
 pub async fn take(db: &Db, name: &str, holder: &str, span_ms: i64) -> Result<Option<i64>, Error> {
     let now = clock::now_ms();
     let rows = db.rows_autocommit(TAKE, args![name, holder, now.saturating_add(span_ms), now]).await?;
-    rows.first().map(|row| row.int(TAKE, 0)).transpose()
+    rows.first().map(|row| row.int(col!(TAKE.fence))).transpose()
 }
 
 /// Releases a lease early.
@@ -37,7 +37,11 @@ pub async fn delete(db: &Db, name: &str, holder: &str) -> Result<(), Error> {
 
 /// Takes a lease from its current holder, until the next caller does the same. Returns its fencing token.
 pub(crate) async fn seize(db: &Db, name: &str) -> Result<i64, Error> {
-    db.rows_autocommit(SEIZE, args![name]).await?.first().ok_or_else(|| Error::stale(SEIZE))?.int(SEIZE, 0)
+    db.rows_autocommit(SEIZE, args![name])
+        .await?
+        .first()
+        .ok_or_else(|| Error::stale(SEIZE))?
+        .int(col!(SEIZE.fence))
 }
 
 /// Locks a seized lease until the transaction ends. Fails with a conflict if it has been seized again since.

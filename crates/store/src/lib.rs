@@ -15,6 +15,7 @@ mod bulk;
 mod catalog;
 mod change_set;
 mod clock;
+mod columns;
 mod db;
 mod deferred;
 mod doc;
@@ -142,7 +143,7 @@ pub fn statements() -> Vec<Sql> {
         organizations::sweep::ALL,
         provisioning::ALL,
         realm_journal::ALL,
-        realm_journal::READING,
+        realm_journal::reading::ALL,
         realm_lists::ALL,
         realm_migrations::ALL,
         realm_parts::ALL,

@@ -14,6 +14,7 @@ use tokio::time::{sleep, timeout};
 use self::progress::{Activity, ProgressLog};
 use crate::{
     Db, DbFlavor, Error, ReadSource, catalog, clock,
+    columns::col,
     db::Pools,
     estimates, layout,
     leases::{self, LeaseLoss, LeaseRenewal},
@@ -126,7 +127,7 @@ pub fn knows(ids: &[String]) -> bool {
 /// Returns the ids of the applied steps.
 pub(crate) async fn applied(on: &impl ReadSource) -> Result<Vec<String>, Error> {
     match on.rows(APPLIED, args![]).await {
-        Ok(rows) => rows.iter().map(|row| row.text(APPLIED, 0)).collect(),
+        Ok(rows) => rows.iter().map(|row| row.text(col!(APPLIED.id))).collect(),
         // No table yet: nothing was applied.
         Err(error) if error.is_missing_table() => Ok(Vec::new()),
         Err(error) => Err(error),
@@ -201,7 +202,7 @@ async fn run_at_once(db: &Db) -> Result<usize, Error> {
         source::lite_exec(&mut *tx, sql, args![]).await.map_err(failed)?;
     }
     let rows = source::lite_rows(&mut *tx, APPLIED, args![]).await.map_err(failed)?;
-    let applied = rows.iter().map(|row| row.text(APPLIED, 0)).collect::<Result<HashSet<_>, _>>()?;
+    let applied = rows.iter().map(|row| row.text(col!(APPLIED.id))).collect::<Result<HashSet<_>, _>>()?;
     let mut count = 0;
     for step in steps().iter().filter(|step| !applied.contains(&step.id)) {
         let sql = Sql::new("migrate", step.text);

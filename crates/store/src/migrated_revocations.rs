@@ -2,12 +2,12 @@
 
 use keyraft_model::UnixMs;
 
-use crate::{Db, Error, Isolation, ReadSource, bulk, source::args, sql::statements};
+use crate::{Db, Error, Isolation, ReadSource, bulk, columns::col, source::args, sql::statements};
 
 statements! {
     INSERT = "INSERT INTO migrated_revocation (id, expires_ms) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING";
     FIND = "SELECT id FROM migrated_revocation WHERE id = $1";
-    COUNT = "SELECT count(*) FROM migrated_revocation WHERE expires_ms > $1";
+    COUNT = "SELECT count(*) AS total FROM migrated_revocation WHERE expires_ms > $1";
     EXPIRED = "SELECT id FROM migrated_revocation WHERE expires_ms <= $1 ORDER BY expires_ms LIMIT $2";
     DELETE = "DELETE FROM migrated_revocation WHERE id = $1";
 }
@@ -25,13 +25,13 @@ pub async fn contains(db: &Db, id: &str) -> Result<bool, Error> {
 
 /// Counts the revocations that have not expired.
 pub async fn count(db: &Db, now: UnixMs) -> Result<i64, Error> {
-    db.row(COUNT, args![now.0]).await?.map_or(Ok(0), |row| row.int(COUNT, 0))
+    db.row(COUNT, args![now.0]).await?.map_or(Ok(0), |row| row.int(col!(COUNT.total)))
 }
 
 /// Deletes at most `limit` revocations that had expired by then. Without any, it only reads.
 pub async fn reap(db: &Db, by: UnixMs, limit: i64) -> Result<(), Error> {
     for row in db.rows(EXPIRED, args![by.0, limit]).await? {
-        let id = row.text(EXPIRED, 0)?;
+        let id = row.text(col!(EXPIRED.id))?;
         db.exec_autocommit(DELETE, args![id]).await?;
     }
     Ok(())

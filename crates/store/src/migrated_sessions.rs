@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use keyraft_model::{DurationMs, RealmId, UnixMs};
 
 use self::lists::among;
-use crate::{Db, Error, ReadSource, Tx, bulk, source::args, sql::statements};
+use crate::{Db, Error, ReadSource, Tx, bulk, columns::col, source::args, sql::statements};
 
 statements! {
     PUT = "INSERT INTO migrated_session (realm_id, sid, keycloak_sid, check_ms, orphaned) VALUES ($1, $2, $3, $4, $5) \
@@ -46,7 +46,7 @@ pub async fn find_sid(
     keycloak_sid: &str,
 ) -> Result<Option<String>, Error> {
     match on.rows(FIND_SID, args![realm.as_str(), keycloak_sid]).await?.as_slice() {
-        [row] => row.text(FIND_SID, 0).map(Some),
+        [row] => row.text(col!(FIND_SID.sid)).map(Some),
         _ => Ok(None),
     }
 }
@@ -58,14 +58,14 @@ pub async fn find_keycloak_sid(
     sid: &str,
 ) -> Result<Option<String>, Error> {
     let row = on.row(FIND_KEYCLOAK_SID, args![realm.as_str(), sid]).await?;
-    row.map(|row| row.text(FIND_KEYCLOAK_SID, 0)).transpose()
+    row.map(|row| row.text(col!(FIND_KEYCLOAK_SID.keycloak_sid))).transpose()
 }
 
 /// Checks a batch of due rows, and deletes those that have no session row for the second time.
 pub async fn prune(db: &Db, now: UnixMs) -> Result<(), Error> {
     let mut due: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for row in db.rows(DUE, args![now.0, PRUNE_BATCH]).await? {
-        due.entry(row.text(DUE, 0)?).or_default().push(row.text(DUE, 1)?);
+        due.entry(row.text(col!(DUE.realm_id))?).or_default().push(row.text(col!(DUE.sid))?);
     }
     for (realm, sids) in &due {
         let sids: Vec<_> = sids.iter().map(|sid| [sid.as_str()]).collect();

@@ -1,6 +1,6 @@
 //! Stores the addresses at which running nodes can be reached, as rows of `server_state` that earlier releases do not read.
 
-use crate::{Db, Error, ReadSource, clock, source::args, sql::statements};
+use crate::{Db, Error, ReadSource, clock, columns::col, source::args, sql::statements};
 
 statements! {
     PUT = "INSERT INTO server_state (name, doc, ver) VALUES ($1, $2, $3) \
@@ -18,7 +18,8 @@ pub async fn put(db: &Db, node: &str, address: &str) -> Result<(), Error> {
     let now = clock::now_ms();
     db.exec_autocommit(PUT, args![format!("node/{node}"), address, now]).await?;
     if let Some(expired) = db.row(FIND_EXPIRED, args![now - LIFETIME_MS]).await? {
-        db.exec_autocommit(DELETE_EXPIRED, args![expired.text(FIND_EXPIRED, 0)?, now - LIFETIME_MS]).await?;
+        db.exec_autocommit(DELETE_EXPIRED, args![expired.text(col!(FIND_EXPIRED.name))?, now - LIFETIME_MS])
+            .await?;
     }
     Ok(())
 }
@@ -26,5 +27,5 @@ pub async fn put(db: &Db, node: &str, address: &str) -> Result<(), Error> {
 /// Returns the addresses that have not expired, newest first.
 pub async fn list(on: &impl ReadSource) -> Result<Vec<String>, Error> {
     let rows = on.rows(LIST, args![clock::now_ms() - LIFETIME_MS]).await?;
-    rows.iter().map(|row| row.text(LIST, 0)).collect()
+    rows.iter().map(|row| row.text(col!(LIST.doc))).collect()
 }

@@ -2,7 +2,7 @@
 
 use keyraft_model::{OrganizationId, RealmId, UnixMs, organization::event::OrganizationEvent};
 
-use crate::{Db, Error, ReadSource, Tx, doc, events, revisions, source::args, sql::statements};
+use crate::{Db, Error, ReadSource, Tx, columns::col, doc, events, revisions, source::args, sql::statements};
 
 statements! {
     INSERT = "INSERT INTO org_event (realm_id, org_id, at_ms, pos, id, doc) VALUES ($1, $2, $3, $4, $5, $6) \
@@ -31,7 +31,7 @@ pub async fn list(
 ) -> Result<Vec<OrganizationEvent>, Error> {
     let rows =
         on.rows(NEWEST, args![realm.as_str(), organization.as_str(), max.max(0), first.max(0)]).await?;
-    rows.iter().map(|row| doc::read(NEWEST, row, 0)).collect()
+    rows.iter().map(|row| doc::read(row, col!(NEWEST.doc))).collect()
 }
 
 /// Deletes the events of all realms that are older than `before`, and returns their number.
@@ -39,5 +39,5 @@ pub async fn list(
 /// # Errors
 /// [`Error::Unavailable`]; the next call deletes the remaining rows.
 pub async fn delete_before(db: &Db, before: UnixMs) -> Result<u64, Error> {
-    revisions::delete_by_age(db, DELETE_BEFORE, before).await
+    revisions::delete_by_age(db, DELETE_BEFORE, col!(DELETE_BEFORE.at_ms), before).await
 }

@@ -10,10 +10,11 @@ use keyraft_model::{
 pub use self::sweep::sweep;
 use crate::{
     Error, ReadSource, Tx, Versioned,
+    columns::col,
     dependents::Rows,
     doc,
     source::{Row, args},
-    sql::{Sql, statements},
+    sql::statements,
     users::search,
 };
 
@@ -48,8 +49,8 @@ statements! {
     LEAVE = "DELETE FROM usr_org WHERE realm_id = $1 AND org_id = $2 AND usr_id = $3";
     MEMBERSHIPS_AFTER = "SELECT usr_id, managed FROM usr_org WHERE realm_id = $1 AND org_id = $2 AND usr_id > $3 \
                          ORDER BY usr_id LIMIT $4";
-    COUNT_MEMBERS = "SELECT count(*) FROM usr_org WHERE realm_id = $1 AND org_id = $2";
-    MEMBERS_AFTER = "SELECT (SELECT u.doc FROM usr u WHERE u.realm_id = $1 AND u.id = o.usr_id) FROM usr_org o \
+    COUNT_MEMBERS = "SELECT count(*) AS total FROM usr_org WHERE realm_id = $1 AND org_id = $2";
+    MEMBERS_AFTER = "SELECT (SELECT u.doc FROM usr u WHERE u.realm_id = $1 AND u.id = o.usr_id) AS doc FROM usr_org o \
                      WHERE o.realm_id = $1 AND o.org_id = $2 AND o.usr_id > $3 ORDER BY o.usr_id LIMIT $4";
     /// A substring pattern with a space (`!%% %`) may span the first and the last name.
     MEMBERS = "SELECT u.doc, u.ver FROM usr_org o JOIN usr u ON u.realm_id = o.realm_id AND u.id = o.usr_id \
@@ -90,7 +91,7 @@ pub enum Among<'a> {
 /// Returns all organizations of a realm, ordered by name.
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<Organization>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
-    rows.iter().map(|row| from_row(LIST, row)).collect()
+    rows.iter().map(from_row).collect()
 }
 
 /// Finds an organization by id.
@@ -99,7 +100,7 @@ pub async fn find(
     realm: &RealmId,
     id: &OrganizationId,
 ) -> Result<Option<Versioned<Organization>>, Error> {
-    on.row(FIND, args![realm.as_str(), id.as_str()]).await?.map(|row| from_row(FIND, &row)).transpose()
+    on.row(FIND, args![realm.as_str(), id.as_str()]).await?.map(|row| from_row(&row)).transpose()
 }
 
 /// Inserts an organization and returns its version.
@@ -166,7 +167,7 @@ pub async fn members_after(
     limit: i64,
 ) -> Result<Vec<User>, Error> {
     let rows = on.rows(MEMBERS_AFTER, args![realm.as_str(), id.as_str(), after, limit]).await?;
-    rows.iter().map(|row| doc::read(MEMBERS_AFTER, row, 0)).collect()
+    rows.iter().map(|row| doc::read(row, col!(MEMBERS_AFTER.doc))).collect()
 }
 
 /// Returns the next managed members after the user id `after`, and the id to continue after if there may be more.
@@ -181,11 +182,11 @@ pub async fn managed_after(
     let rows = on.rows(sql, args![realm.as_str(), id.as_str(), after, i64::from(MEMBERSHIPS)]).await?;
     let mut managed = Vec::new();
     for (count, row) in (1..).zip(&rows) {
-        if row.bool(sql, 1)? {
-            managed.push(row.id(sql, 0)?);
+        if row.bool(col!(MEMBERSHIPS_AFTER.managed))? {
+            managed.push(row.id(col!(MEMBERSHIPS_AFTER.usr_id))?);
         }
         if managed.len() == MANAGED || count == MEMBERSHIPS {
-            return Ok((managed, Some(row.text(sql, 0)?)));
+            return Ok((managed, Some(row.text(col!(MEMBERSHIPS_AFTER.usr_id))?)));
         }
     }
     Ok((managed, None))
@@ -204,7 +205,7 @@ pub async fn members(
     let managed = query.managed.map_or(-1, i64::from);
     let args = args![realm.as_str(), id.as_str(), pattern, max.max(0), first.max(0), managed];
     let rows = on.rows(MEMBERS.uncached(), args).await?;
-    rows.iter().map(|row| doc::read(MEMBERS, row, 0)).collect()
+    rows.iter().map(|row| doc::read(row, col!(MEMBERS.doc))).collect()
 }
 
 /// Returns every user who has the role `admin` on a membership or from an organization's group.
@@ -224,13 +225,13 @@ pub async fn possible_administrators(
     };
 
     let rows = on.rows(sql.uncached(), args![realm.as_str(), in_user, in_group, key]).await?;
-    rows.iter().map(|row| row.id(sql, 0)).collect()
+    rows.iter().map(|row| row.id(col!([MATCHING_MEMBERS, MATCHING_LINKED].usr_id))).collect()
 }
 
 /// Returns the number of an organization's members.
 pub async fn count_members(on: &impl ReadSource, realm: &RealmId, id: &OrganizationId) -> Result<i64, Error> {
     let row = on.row(COUNT_MEMBERS, args![realm.as_str(), id.as_str()]).await?;
-    row.map_or(Ok(0), |row| row.int(COUNT_MEMBERS, 0))
+    row.map_or(Ok(0), |row| row.int(col!(COUNT_MEMBERS.total)))
 }
 
 async fn insert_domains(tx: &Tx, realm: &RealmId, organization: &Organization) -> Result<(), Error> {
@@ -240,6 +241,6 @@ async fn insert_domains(tx: &Tx, realm: &RealmId, organization: &Organization) -
     Ok(())
 }
 
-fn from_row(sql: Sql, row: &Row) -> Result<Versioned<Organization>, Error> {
-    Ok(Versioned { value: doc::read(sql, row, 0)?, ver: row.int(sql, 1)? })
+fn from_row(row: &Row) -> Result<Versioned<Organization>, Error> {
+    Ok(Versioned { value: doc::read(row, col!([LIST, FIND].doc))?, ver: row.int(col!([LIST, FIND].ver))? })
 }

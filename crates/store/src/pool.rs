@@ -20,6 +20,7 @@ use tokio::{
 
 use crate::{
     DbFlavor, DbSettings, Error, PoolUsage, Sql,
+    columns::col,
     endpoint::{self, Endpoint},
     error::Failure,
     hosts::Hosts,
@@ -46,10 +47,10 @@ const STEP_TAG: &str = "/* keyraft migration */";
 const NO_STEP_RUNS: Sql = Sql::new(
     "pool::NO_STEP_RUNS",
     "SELECT current_setting('track_activities') = 'on' AND NOT EXISTS (SELECT 1 FROM pg_stat_activity \
-     WHERE datname = current_database() AND state = 'active' AND query LIKE '/* keyraft migration */%')",
+     WHERE datname = current_database() AND state = 'active' AND query LIKE '/* keyraft migration */%') AS has_ended",
 );
 const IS_READ_ONLY: Sql =
-    Sql::new("pool::IS_READ_ONLY", "SELECT current_setting('transaction_read_only') = 'on'");
+    Sql::new("pool::IS_READ_ONLY", "SELECT current_setting('transaction_read_only') = 'on' AS is_read_only");
 
 /// A connection pool with host selection and a liveness check. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -222,7 +223,7 @@ impl Pool {
             sleep(STEP_CHECK).await;
             if endpoint.profile.flavor == DbFlavor::Postgres {
                 let rows = async { self.acquire().await?.rows(NO_STEP_RUNS, Vec::new()).await }.await;
-                let has_ended = |row: &Row| matches!(row.bool(NO_STEP_RUNS, 0), Ok(true));
+                let has_ended = |row: &Row| matches!(row.bool(col!(NO_STEP_RUNS.has_ended)), Ok(true));
                 misses = if rows.is_ok_and(|rows| rows.iter().any(has_ended)) { misses + 1 } else { 0 };
             }
         }
@@ -334,7 +335,7 @@ impl PooledConnection {
     /// Leaves a server that has become read-only, as a failed write would.
     pub(crate) async fn check_writable(&mut self) -> Result<(), sqlx::Error> {
         let rows = self.rows(IS_READ_ONLY, Vec::new()).await?;
-        if rows.first().is_some_and(|row| matches!(row.bool(IS_READ_ONLY, 0), Ok(true))) {
+        if rows.first().is_some_and(|row| matches!(row.bool(col!(IS_READ_ONLY.is_read_only)), Ok(true))) {
             self.pool.leave(&self.endpoint);
         }
         Ok(())

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use sqlx::PgPool;
+use sqlx::{PgPool, Row as _};
 use tokio::{
     sync::{Mutex, OwnedMutexGuard, OwnedSemaphorePermit, Semaphore},
     time::{sleep, timeout},
@@ -34,10 +34,10 @@ const QUESTION_TIMEOUT: Duration = Duration::from_secs(2);
 /// Returns the number of open connections, and the lowest limit of the server, the role and the database.
 ///
 /// A negative limit means none. All of the server's connections are counted against it, which errs on the side of not growing.
-const CONNECTIONS_AND_CAPACITY: &str = "SELECT (SELECT sum(numbackends) FROM pg_stat_database)::int8, LEAST(\
-     current_setting('max_connections')::int8, \
+const CONNECTIONS_AND_CAPACITY: &str = "SELECT (SELECT sum(numbackends) FROM pg_stat_database)::int8 AS connections, \
+     LEAST(current_setting('max_connections')::int8, \
      (SELECT rolconnlimit FROM pg_roles WHERE rolname = session_user AND rolconnlimit >= 0), \
-     (SELECT datconnlimit FROM pg_database WHERE datname = current_database() AND datconnlimit >= 0))";
+     (SELECT datconnlimit FROM pg_database WHERE datname = current_database() AND datconnlimit >= 0)) AS capacity";
 
 /// The limit of a pool that may grow. A caller holds a permit for as long as it holds a connection.
 #[derive(Debug)]
@@ -114,14 +114,16 @@ impl PoolLimit {
     async fn has_room(&self, pool: &PgPool) -> Result<bool, sqlx::Error> {
         let mut connection =
             timeout(QUESTION_TIMEOUT, pool.acquire()).await.map_err(|_| sqlx::Error::PoolTimedOut)??;
-        let question = sqlx::query_as(CONNECTIONS_AND_CAPACITY).fetch_one(&mut *connection);
+        let question = sqlx::query(CONNECTIONS_AND_CAPACITY).fetch_one(&mut *connection);
         let Ok(answer) = timeout(QUESTION_TIMEOUT, question).await else {
             // The driver would wait for the response indefinitely.
             drop(connection.detach());
             return Err(sqlx::Error::PoolTimedOut);
         };
         let _ = timeout(QUESTION_TIMEOUT, connection.return_to_pool()).await;
-        let (open, capacity): (i64, i64) = answer?;
+        let row = answer?;
+        let open: i64 = row.try_get("connections")?;
+        let capacity: i64 = row.try_get("capacity")?;
 
         // Connections of an earlier step may still be open, and are used first.
         let further = (self.current() + STEP).saturating_sub(pool.size());

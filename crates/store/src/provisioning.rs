@@ -7,31 +7,35 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::{
-    Db, Error, ReadSource, Tx, clock, doc,
+    Db, Error, ReadSource, Tx, clock,
+    columns::col,
+    doc,
     source::{Row, args},
     sql::statements,
     webhook_messages::{self, DeliveryProgress, MessageState, WebhookMessage, WebhookQueue},
 };
 
 statements! {
-    TARGETS = "SELECT realm_id, id FROM component WHERE kind = $1";
+    pub(crate) TARGETS = "SELECT realm_id, id AS endpoint_id FROM component WHERE kind = $1";
     TARGETS_OF_REALM = "SELECT id, doc FROM component WHERE realm_id = $1 AND kind = $2";
     FIND = "SELECT doc FROM provisioning_link WHERE realm_id = $1 AND target_id = $2 AND subject = $3";
     LINKED_TO = "SELECT subject FROM provisioning_link WHERE realm_id = $1 AND target_id = $2 AND remote_id = $3";
     AFTER = "SELECT subject, doc FROM provisioning_link WHERE realm_id = $1 AND target_id = $2 AND subject > $3 \
              ORDER BY subject LIMIT $4";
     USERS_AFTER = "SELECT u.id, (SELECT count(*) FROM provisioning_link l WHERE l.realm_id = $1 AND l.target_id = $2 \
-                   AND l.subject = ('user.' || u.id)) FROM usr u WHERE u.realm_id = $1 AND u.id > $3 \
+                   AND l.subject = ('user.' || u.id)) AS links FROM usr u WHERE u.realm_id = $1 AND u.id > $3 \
                    ORDER BY u.id LIMIT $4";
     PENDING_AFTER = "SELECT m.id, m.at_ms, COALESCE((SELECT l.doc FROM provisioning_link l WHERE l.realm_id = $1 \
-                     AND l.target_id = $2 AND l.subject = m.id), '{}') FROM webhook_message m WHERE m.realm_id = $1 \
-                     AND m.endpoint_id = $2 AND m.state = 'pending' AND (m.at_ms, m.id) > ($3, $4) AND m.at_ms <= $5 \
+                     AND l.target_id = $2 AND l.subject = m.id), '{}') AS doc \
+                     FROM webhook_message m WHERE m.realm_id = $1 AND m.endpoint_id = $2 AND m.state = 'pending' \
+                     AND (m.at_ms, m.id) > ($3, $4) AND m.at_ms <= $5 \
                      ORDER BY m.at_ms, m.id LIMIT $6";
     PUT = "INSERT INTO provisioning_link (realm_id, target_id, subject, remote_id, doc) VALUES ($1, $2, $3, $4, $5) \
            ON CONFLICT (realm_id, target_id, subject) DO UPDATE SET remote_id = excluded.remote_id, doc = excluded.doc";
     DELETE = "DELETE FROM provisioning_link WHERE realm_id = $1 AND target_id = $2 AND subject = $3";
     /// `z` sorts after every subject, so this steps over a target without reading its links.
-    NEXT_TARGET = "SELECT realm_id, target_id FROM provisioning_link WHERE (realm_id, target_id, subject) > ($1, $2, 'z') \
+    pub(crate) NEXT_TARGET = "SELECT realm_id, target_id AS endpoint_id \
+                   FROM provisioning_link WHERE (realm_id, target_id, subject) > ($1, $2, 'z') \
                    ORDER BY realm_id, target_id, subject LIMIT 1";
     DELETE_SOME = "DELETE FROM provisioning_link WHERE (realm_id, target_id, subject) IN (SELECT realm_id, target_id, \
                    subject FROM provisioning_link WHERE realm_id = $1 AND target_id = $2 ORDER BY subject LIMIT 500)";
@@ -155,7 +159,7 @@ pub struct Reconciliation {
 /// Returns the targets of all realms.
 pub async fn targets(on: &impl ReadSource) -> Result<Vec<WebhookQueue>, Error> {
     let rows = on.rows(TARGETS, args![PROVIDER_TYPE]).await?;
-    rows.iter().map(|row| webhook_messages::queue_from_row(TARGETS, row)).collect()
+    rows.iter().map(webhook_messages::queue_from_row).collect()
 }
 
 /// Makes the message of each subject due. No subject may be listed twice.
@@ -182,10 +186,10 @@ pub async fn enqueue(
 /// Queues the users that a transaction has changed for each enabled target of their realm.
 pub(crate) async fn enqueue_changed(tx: &Tx, realm: &RealmId, users: BTreeSet<UserId>) -> Result<(), Error> {
     let users: Vec<_> = users.into_iter().map(ProvisioningSubject::User).collect();
-    let sql = TARGETS_OF_REALM;
-    for row in tx.rows(sql, args![realm.as_str(), PROVIDER_TYPE]).await? {
-        if doc::read::<Component>(sql, &row, 1)?.config("enabled") == Some("true") {
-            let target = WebhookQueue { realm: realm.clone(), endpoint: row.text(sql, 0)? };
+    for row in tx.rows(TARGETS_OF_REALM, args![realm.as_str(), PROVIDER_TYPE]).await? {
+        if doc::read::<Component>(&row, col!(TARGETS_OF_REALM.doc))?.config("enabled") == Some("true") {
+            let target =
+                WebhookQueue { realm: realm.clone(), endpoint: row.text(col!(TARGETS_OF_REALM.id))? };
             enqueue(tx, &target, &users, UnixMs(clock::now_ms())).await?;
         }
     }
@@ -199,7 +203,7 @@ pub async fn link(
     subject: &ProvisioningSubject,
 ) -> Result<ProvisioningLink, Error> {
     let row = on.row(FIND, args![target.realm.as_str(), &target.endpoint, subject.key()]).await?;
-    Ok(row.map(|row| doc::read(FIND, &row, 0)).transpose()?.unwrap_or_default())
+    Ok(row.map(|row| doc::read(&row, col!(FIND.doc))).transpose()?.unwrap_or_default())
 }
 
 /// Stores a link, or deletes it if it has no name.
@@ -226,7 +230,9 @@ pub async fn linked_to(
     let rows =
         on.rows(LINKED_TO.uncached(), args![target.realm.as_str(), &target.endpoint, remote_id]).await?;
     rows.iter()
-        .filter_map(|row| row.text(LINKED_TO, 0).map(|key| ProvisioningSubject::from_key(&key)).transpose())
+        .filter_map(|row| {
+            row.text(col!(LINKED_TO.subject)).map(|key| ProvisioningSubject::from_key(&key)).transpose()
+        })
         .collect()
 }
 
@@ -241,7 +247,8 @@ pub async fn links_after(
     for row in on.rows(AFTER.uncached(), args![target.realm.as_str(), &target.endpoint, after, limit]).await?
     {
         links.extend(
-            ProvisioningSubject::from_key(&row.text(AFTER, 0)?).zip(Some(doc::read(AFTER, &row, 1)?)),
+            ProvisioningSubject::from_key(&row.text(col!(AFTER.subject))?)
+                .zip(Some(doc::read(&row, col!(AFTER.doc))?)),
         );
     }
     Ok(links)
@@ -256,7 +263,9 @@ pub async fn users_after(
 ) -> Result<Vec<(UserId, bool)>, Error> {
     let rows =
         on.rows(USERS_AFTER.uncached(), args![target.realm.as_str(), &target.endpoint, after, limit]).await?;
-    rows.iter().map(|row| Ok((row.id(USERS_AFTER, 0)?, row.int(USERS_AFTER, 1)? > 0))).collect()
+    rows.iter()
+        .map(|row| Ok((row.id(col!(USERS_AFTER.id))?, row.int(col!(USERS_AFTER.links))? > 0)))
+        .collect()
 }
 
 /// The place of a pending message in the order of the changes.
@@ -276,11 +285,16 @@ pub async fn pending_after(
     until: UnixMs,
     limit: i64,
 ) -> Result<Vec<(PendingKey, ProvisioningLink)>, Error> {
-    let sql = PENDING_AFTER;
     let args = args![target.realm.as_str(), &target.endpoint, after.time.0, &after.id, until.0, limit];
-    let rows = on.rows(sql.uncached(), args).await?;
+    let rows = on.rows(PENDING_AFTER.uncached(), args).await?;
     let read = |row: &Row| {
-        Ok((PendingKey { id: row.text(sql, 0)?, time: UnixMs(row.int(sql, 1)?) }, doc::read(sql, row, 2)?))
+        Ok((
+            PendingKey {
+                id: row.text(col!(PENDING_AFTER.id))?,
+                time: UnixMs(row.int(col!(PENDING_AFTER.at_ms))?),
+            },
+            doc::read(row, col!(PENDING_AFTER.doc))?,
+        ))
     };
     rows.iter().map(read).collect()
 }
@@ -288,7 +302,7 @@ pub async fn pending_after(
 /// Returns the state of a target's reconciliation, or the default before the first one.
 pub async fn reconciliation(on: &impl ReadSource, target: &WebhookQueue) -> Result<Reconciliation, Error> {
     let row = on.row(FIND, args![target.realm.as_str(), &target.endpoint, ""]).await?;
-    Ok(row.map(|row| doc::read(FIND, &row, 0)).transpose()?.unwrap_or_default())
+    Ok(row.map(|row| doc::read(&row, col!(FIND.doc))).transpose()?.unwrap_or_default())
 }
 
 /// Stores the state of a target's reconciliation.
@@ -310,7 +324,7 @@ pub async fn sweep(db: &Db) -> Result<(), Error> {
     let key = |target: &WebhookQueue| args![target.realm.as_str(), &target.endpoint];
     let mut last = WebhookQueue::default();
     while let Some(row) = db.row(NEXT_TARGET.uncached(), key(&last)).await? {
-        last = webhook_messages::queue_from_row(NEXT_TARGET, &row)?;
+        last = webhook_messages::queue_from_row(&row)?;
         if crate::components::find(db, &last.realm, &last.endpoint.as_str().into()).await?.is_none() {
             while db.exec_autocommit(DELETE_SOME.uncached(), key(&last)).await? > 0 {}
         }

@@ -4,7 +4,7 @@
 //! a background step gives them a number. A reader takes, from one snapshot, the entries above its last number and the pending
 //! ones. A version of the realm's row that no entry explains may have changed anything.
 
-mod reading;
+pub(crate) mod reading;
 
 use std::{
     collections::BTreeSet,
@@ -14,11 +14,12 @@ use std::{
 use keyraft_model::{Group, Organization, ProviderEntries, Role, RoleId};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::reading::ALL as READING;
 pub use self::reading::{require_unchanged, since};
 use crate::{
-    Db, EntityChange, Error, Isolation, ReadSource, Sql, Tx, changes,
+    Db, EntityChange, Error, Isolation, ReadSource, Tx, changes,
+    columns::col,
     deferred::{Version, Write},
+    realm_parts::PARTS,
     source::{Arg, Row, args},
     sql::statements,
     users::holdings::{USERS_PER_QUERY as KEYS, keys},
@@ -32,12 +33,20 @@ macro_rules! pending {
 }
 pub(crate) use pending;
 
+/// The limit of the statement that reads a delta. It is one above [`MAX_ENTRIES`], so that a longer delta is noticed.
+macro_rules! entries_to_read {
+    () => {
+        1025
+    };
+}
+use entries_to_read;
+
 statements! {
     INSERT = "INSERT INTO realm_journal (realm_id, seq, id, n, kind, entity, parent, ver) \
               VALUES ($1, $2, $3, $4, $5, $6, $7, $8)";
     /// The last number, without an id, and a page of pending changes.
     UNNUMBERED = concat!(
-        "SELECT '', COALESCE(max(seq), 0) FROM realm_journal WHERE realm_id = $1 AND seq < ", pending!(),
+        "SELECT '' AS id, COALESCE(max(seq), 0) AS last_seq FROM realm_journal WHERE realm_id = $1 AND seq < ", pending!(),
         " UNION ALL SELECT id, 0 FROM (SELECT id FROM realm_journal WHERE realm_id = $1 AND seq = ", pending!(),
         " AND n = 0 ORDER BY id LIMIT 64) AS page"
     );
@@ -56,7 +65,7 @@ const KEPT: i64 = 128;
 /// The number of numbers after which older entries are deleted.
 const TRIM_EVERY: i64 = 16;
 /// The most entries of a transaction, and of a delta that is read.
-const MAX_ENTRIES: usize = 1_024;
+const MAX_ENTRIES: usize = entries_to_read!() - 1;
 /// The most pages that one call of [`number`] works on, so that it ends under any load.
 const MAX_PAGES: usize = 32;
 
@@ -121,17 +130,17 @@ impl JournalPosition {
         Self { ver, mark, seq, pending: BTreeSet::new() }
     }
 
-    /// Reads it from rows of the journal that start with `id`, `entity` and `seq`.
-    pub(crate) fn of(ver: i64, sql: Sql, rows: &[Row]) -> Result<Self, Error> {
+    /// Reads it from the part `journal` of [`PARTS`], where `content` is an entry's `entity` and `number` its `seq`.
+    pub(crate) fn of(ver: i64, rows: &[Row]) -> Result<Self, Error> {
         let mut position = Self { ver, ..Self::default() };
         for row in rows {
-            let id = row.text(sql, 0)?;
-            let seq = row.int(sql, 2)?;
+            let id = row.text(col!(PARTS.id))?;
+            let seq = row.int(col!(PARTS.number))?;
             if seq == PENDING {
                 position.pending.insert(id);
             } else if id.is_empty() && seq > position.seq {
                 position.seq = seq;
-                position.mark = row.text(sql, 1)?;
+                position.mark = row.text(col!(PARTS.content))?;
             }
         }
         Ok(position)
@@ -210,8 +219,8 @@ pub(crate) async fn number(db: &Db, realm: &str) -> Result<(), Error> {
         let mut last = 0;
         let mut ids = Vec::new();
         for row in db.rows(UNNUMBERED, args![realm]).await? {
-            last = last.max(row.int(UNNUMBERED, 1)?);
-            ids.extend(Some(row.text(UNNUMBERED, 0)?).filter(|id| !id.is_empty()));
+            last = last.max(row.int(col!(UNNUMBERED.last_seq))?);
+            ids.extend(Some(row.text(col!(UNNUMBERED.id))?).filter(|id| !id.is_empty()));
         }
         if ids.is_empty() {
             break;

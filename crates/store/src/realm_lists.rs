@@ -5,7 +5,9 @@ use std::collections::HashMap;
 use keyraft_model::{ClientUuid, Realm, RealmId, Role};
 
 use crate::{
-    Error, ReadSource, RealmParts, doc,
+    Error, ReadSource, RealmParts,
+    columns::col,
+    doc,
     realm_journal::{JournalPosition, pending},
     realms,
     source::{Row, args},
@@ -14,13 +16,13 @@ use crate::{
 
 statements! {
     POSITIONS = concat!(
-        "SELECT r.id, r.name, r.ver, r.seq, COALESCE(m.entity, '') FROM (SELECT id, name, ver, \
+        "SELECT r.id, r.name, r.ver, r.seq, COALESCE(m.entity, '') AS mark FROM (SELECT id, name, ver, \
           (SELECT COALESCE(max(j.seq), 0) FROM realm_journal j WHERE j.realm_id = realm.id AND j.seq < ", pending!(), ") AS seq \
           FROM realm WHERE id > $1 ORDER BY id LIMIT $2) AS r \
          LEFT JOIN realm_journal m ON m.realm_id = r.id AND m.seq = r.seq AND m.id = '' ORDER BY r.id"
     );
     SUMMARIES = "SELECT id, doc FROM realm WHERE id > $1 ORDER BY id LIMIT $2";
-    SETTINGS = "SELECT id, doc, ver, 'realm' FROM realm WHERE name >= $1 AND name <= $2 \
+    SETTINGS = "SELECT id, doc AS content, ver, 'realm' AS part FROM realm WHERE name >= $1 AND name <= $2 \
         UNION ALL SELECT r.id, x.doc, 0, 'role' FROM realm r JOIN role x ON x.realm_id = r.id \
         WHERE r.name >= $1 AND r.name <= $2 \
         AND x.client_id = '' AND x.name >= 'default-roles-' AND x.name < 'default-roles.' \
@@ -72,10 +74,10 @@ pub async fn summaries(on: &impl ReadSource) -> Result<Vec<RealmSummary>, Error>
         // Paged by id, so that a realm that is renamed meanwhile is listed exactly once.
         let rows = on.rows(SUMMARIES, args![&after, i64::from(PAGE)]).await?;
         for row in &rows {
-            all.push(doc::read(SUMMARIES, row, 1)?);
+            all.push(doc::read(row, col!(SUMMARIES.doc))?);
         }
         match rows.last().filter(|_| rows.len() >= PAGE.into()) {
-            Some(last) => after = last.text(SUMMARIES, 0)?,
+            Some(last) => after = last.text(col!(SUMMARIES.id))?,
             None => break,
         }
     }
@@ -96,12 +98,15 @@ pub struct RealmPosition {
 
 /// Returns the positions of the next realms after that id. The empty id precedes all.
 pub async fn positions(on: &impl ReadSource, after: &RealmId) -> Result<Vec<RealmPosition>, Error> {
-    let sql = POSITIONS;
     let read = |row: &Row| {
-        let position = JournalPosition::numbered(row.int(sql, 2)?, row.int(sql, 3)?, row.text(sql, 4)?);
-        Ok(RealmPosition { id: row.id(sql, 0)?, name: row.text(sql, 1)?, position })
+        let position = JournalPosition::numbered(
+            row.int(col!(POSITIONS.ver))?,
+            row.int(col!(POSITIONS.seq))?,
+            row.text(col!(POSITIONS.mark))?,
+        );
+        Ok(RealmPosition { id: row.id(col!(POSITIONS.id))?, name: row.text(col!(POSITIONS.name))?, position })
     };
-    on.rows(sql, args![after.as_str(), i64::from(PAGE)]).await?.iter().map(read).collect()
+    on.rows(POSITIONS, args![after.as_str(), i64::from(PAGE)]).await?.iter().map(read).collect()
 }
 
 /// Returns the settings of the realms whose names are from `first` to `last`. Their only parts are the roles
@@ -111,20 +116,20 @@ pub async fn settings(
     first: &str,
     last: &str,
 ) -> Result<HashMap<RealmId, RealmParts>, Error> {
-    let sql = SETTINGS;
     let mut found = HashMap::<RealmId, RealmParts>::new();
     let mut composites = Vec::new();
-    for row in on.rows(sql, args![first, last]).await? {
-        let id: RealmId = row.id(sql, 0)?;
-        let kind = row.text(sql, 3)?;
+    for row in on.rows(SETTINGS, args![first, last]).await? {
+        let id: RealmId = row.id(col!(SETTINGS.id))?;
+        let kind = row.text(col!(SETTINGS.part))?;
         if let Some(role) = kind.strip_prefix("composite:") {
-            composites.push((id, role.to_owned(), row.id(sql, 1)?));
+            composites.push((id, role.to_owned(), row.id(col!(SETTINGS.content))?));
         } else if kind == "role" {
-            found.entry(id).or_default().roles.push(doc::read::<Role>(sql, &row, 1)?);
+            found.entry(id).or_default().roles.push(doc::read::<Role>(&row, col!(SETTINGS.content))?);
         } else {
+            let realm = realms::open(on, id.as_str(), &row, col!(SETTINGS.content))?;
             let parts = found.entry(id).or_default();
-            let realm = realms::from_row(on, sql, &row)?;
-            (parts.realm, parts.ver) = (realm.value, realm.ver);
+            parts.realm = realm;
+            parts.ver = row.int(col!(SETTINGS.ver))?;
         }
     }
     for (realm, parent, child) in composites {

@@ -9,7 +9,9 @@ use keyraft_model::{RealmId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Db, Error, Isolation, ReadSource, Sql, Tx, realms,
+    Db, Error, Isolation, ReadSource, Tx,
+    columns::{AnyOf, col},
+    realms,
     sessions::{self, RowVersion},
     source::{Row, args},
     sql::statements,
@@ -32,6 +34,9 @@ statements! {
     SET_ORIGIN = "UPDATE realm_migration SET keycloak = $2, read_ms = $3 WHERE realm_id = $1";
     DELETE = "DELETE FROM realm_migration WHERE realm_id = $1";
 }
+
+/// The statements that return whole rows.
+const MIGRATIONS: AnyOf = AnyOf(&[FIND, LIST_CLOSED]);
 
 /// The epoch of a closed realm's floor.
 const CLOSED: i64 = i64::MAX;
@@ -103,12 +108,12 @@ impl RealmMigration {
 
 /// Finds the state of a realm's migration; `None` if no migration wrote the realm.
 pub async fn find(on: &impl ReadSource, realm: &RealmId) -> Result<Option<RealmMigration>, Error> {
-    on.row(FIND, args![realm.as_str()]).await?.map(|row| from_row(FIND, &row)).transpose()
+    on.row(FIND, args![realm.as_str()]).await?.map(|row| from_row(&row)).transpose()
 }
 
 /// Returns the migrations whose realms are closed, ordered by name.
 pub async fn list_closed(on: &impl ReadSource) -> Result<Vec<RealmMigration>, Error> {
-    on.rows(LIST_CLOSED, args![CLOSED]).await?.iter().map(|row| from_row(LIST_CLOSED, row)).collect()
+    on.rows(LIST_CLOSED, args![CLOSED]).await?.iter().map(from_row).collect()
 }
 
 /// Whether any migrated realm is open.
@@ -173,7 +178,10 @@ pub async fn open(db: &Db, realm: &RealmId, run: &str, floor: RowVersion) -> Res
 pub(crate) async fn floors(tx: &Tx, lowest: RowVersion) -> Result<HashMap<RealmId, RowVersion>, Error> {
     let rows = tx.rows(FLOORS, args![lowest.epoch, lowest.index]).await?;
     let floor = |row: &Row| {
-        Ok((row.id(FLOORS, 0)?, RowVersion { epoch: row.int(FLOORS, 1)?, index: row.int(FLOORS, 2)? }))
+        Ok((
+            row.id(col!(FLOORS.realm_id))?,
+            RowVersion { epoch: row.int(col!(FLOORS.epoch))?, index: row.int(col!(FLOORS.idx))? },
+        ))
     };
     rows.iter().map(floor).collect()
 }
@@ -183,13 +191,20 @@ pub(crate) async fn delete(tx: &Tx, realm: &RealmId) -> Result<(), Error> {
     tx.exec(DELETE, args![realm.as_str()]).await.map(drop)
 }
 
-fn from_row(sql: Sql, row: &Row) -> Result<RealmMigration, Error> {
+fn from_row(row: &Row) -> Result<RealmMigration, Error> {
     let run = MigrationRun {
-        realm: row.id(sql, 0)?,
-        name: row.text(sql, 1)?,
-        id: row.text(sql, 2)?,
-        is_final: row.bool(sql, 4)?,
+        realm: row.id(col!(MIGRATIONS.realm_id))?,
+        name: row.text(col!(MIGRATIONS.name))?,
+        id: row.text(col!(MIGRATIONS.run))?,
+        is_final: row.bool(col!(MIGRATIONS.is_final))?,
     };
-    let origin = MigrationOrigin { version: row.text(sql, 6)?, read_at: UnixMs(row.int(sql, 7)?) };
-    Ok(RealmMigration { run, origin, phase: MigrationPhase::parse(&row.text(sql, 3)?, row.int(sql, 5)?) })
+    let origin = MigrationOrigin {
+        version: row.text(col!(MIGRATIONS.keycloak))?,
+        read_at: UnixMs(row.int(col!(MIGRATIONS.read_ms))?),
+    };
+    Ok(RealmMigration {
+        run,
+        origin,
+        phase: MigrationPhase::parse(&row.text(col!(MIGRATIONS.phase))?, row.int(col!(MIGRATIONS.epoch))?),
+    })
 }

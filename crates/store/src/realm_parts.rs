@@ -10,18 +10,17 @@ use keyraft_model::{
 };
 
 use crate::{
-    Error, ReadSource, Sql, Tx, client_scopes, components, doc, flows, groups, organizations,
-    realm_journal::{JournalPosition, pending},
+    Error, ReadSource, Tx, client_scopes,
+    columns::{AnyOf, col},
+    components, doc, flows, groups, identity_providers, organizations,
+    realm_journal::{self, JournalPosition, pending},
     realm_migrations::MigrationPhase,
     realms, required_actions, roles,
     source::{Row, args},
     sql::statements,
 };
 
-/// The union of all parts of the realm `r` that meets a condition.
-///
-/// Columns: an id, a value (mostly the `doc`), a number, the part's name, and two texts. Rows of a part are ordered by
-/// the number, the texts and the id.
+/// The union of all parts of the realm `r` that meets a condition, in the columns of [`PARTS`].
 macro_rules! parts {
     ($condition:literal) => {
         parts!($condition:
@@ -42,7 +41,8 @@ macro_rules! parts {
     };
     ($condition:literal: $($columns:literal $table:literal),*) => {
         concat!(
-            "SELECT r.id, r.doc, r.ver, 'realm', '', '' FROM realm r WHERE ", $condition,
+            "SELECT r.id, r.doc AS content, r.ver AS number, 'realm' AS part, '' AS label, '' AS sublabel \
+             FROM realm r WHERE ", $condition,
             $(" UNION ALL SELECT ", $columns, " FROM realm r JOIN ", $table, " x ON x.realm_id = r.id WHERE ", $condition),*
         )
     };
@@ -66,6 +66,22 @@ statements! {
     FIND_BY_NAME = parts_and_position!("r.name = $1");
     FIND_FOR_EXPORT = parts!("r.name = $1");
 }
+
+/// The statements that return parts of a realm, each a union of several tables.
+///
+/// `part` tells which table a row is from, and thereby what the other columns hold: an `id`, a `content` (mostly the `doc`), a
+/// `number`, a `label` and a `sublabel`. The rows of a part are ordered by the number, the labels and the id.
+pub(crate) const PARTS: AnyOf = AnyOf(&[
+    FIND,
+    FIND_BY_NAME,
+    FIND_FOR_EXPORT,
+    realms::LIST,
+    realms::FIND,
+    realms::FIND_BY_NAME,
+    identity_providers::FIND,
+    identity_providers::LIST,
+    realm_journal::reading::FIND,
+]);
 
 /// A realm with its parts.
 #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -105,19 +121,19 @@ pub struct RealmParts {
 
 /// Loads a realm by id with its parts, from one snapshot.
 pub async fn load(on: &impl ReadSource, id: &RealmId) -> Result<Option<RealmParts>, Error> {
-    assemble(on, FIND, on.rows(FIND, args![id.as_str()]).await?)
+    assemble(on, on.rows(FIND, args![id.as_str()]).await?)
 }
 
 /// Loads a realm by name with its parts, from one snapshot.
 pub async fn load_by_name(on: &impl ReadSource, name: &str) -> Result<Option<RealmParts>, Error> {
-    assemble(on, FIND_BY_NAME, on.rows(FIND_BY_NAME, args![name]).await?)
+    assemble(on, on.rows(FIND_BY_NAME, args![name]).await?)
 }
 
 /// As [`load_by_name`], without the position in the journal.
 ///
 /// An export may reach a realm hours after its snapshot, when CockroachDB has discarded that state of the journal.
 pub async fn load_for_export(tx: &Tx, name: &str) -> Result<Option<RealmParts>, Error> {
-    let parts = assemble(tx, FIND_FOR_EXPORT, tx.rows(FIND_FOR_EXPORT, args![name]).await?)?;
+    let parts = assemble(tx, tx.rows(FIND_FOR_EXPORT, args![name]).await?)?;
     Ok(parts.map(|parts| RealmParts { position: None, ..parts }))
 }
 
@@ -142,22 +158,28 @@ pub async fn insert(tx: &Tx, parts: &RealmParts) -> Result<(), Error> {
     Ok(())
 }
 
-fn assemble(on: &impl ReadSource, sql: Sql, rows: Vec<Row>) -> Result<Option<RealmParts>, Error> {
-    let mut rows = Rows::by_part(sql, rows)?;
+fn assemble(on: &impl ReadSource, rows: Vec<Row>) -> Result<Option<RealmParts>, Error> {
+    let mut rows = Rows::by_part(rows)?;
     let Some(found) = realms::from_rows(on, &mut rows)? else { return Ok(None) };
     let id = &found.value.id;
     let mut parts = RealmParts {
         flows: rows.docs("flow")?,
-        configs: rows.list("config", |row| flows::open_config(on, id, sql, row))?,
+        configs: rows.list("config", |row| {
+            flows::open_config(on, id, &row.text(col!(PARTS.id))?, row, col!(PARTS.content))
+        })?,
         required_actions: rows.docs("action")?,
-        components: rows.list("component", |row| Ok(components::from_row(on, id, sql, row)?.value))?,
+        components: rows.list("component", |row| {
+            components::open(on, id, &row.text(col!(PARTS.id))?, row, col!(PARTS.content))
+        })?,
         client_scopes: rows.docs("scope")?,
-        default_scopes: rows.list("default", |row| row.id(sql, 0))?,
-        optional_scopes: rows.list("optional", |row| row.id(sql, 0))?,
+        default_scopes: rows.list("default", |row| row.id(col!(PARTS.id)))?,
+        optional_scopes: rows.list("optional", |row| row.id(col!(PARTS.id)))?,
         migration: rows
-            .list("migration", |row| Ok(MigrationPhase::parse(&row.text(sql, 1)?, row.int(sql, 2)?)))?
+            .list("migration", |row| {
+                Ok(MigrationPhase::parse(&row.text(col!(PARTS.content))?, row.int(col!(PARTS.number))?))
+            })?
             .pop(),
-        position: Some(JournalPosition::of(found.ver, sql, &rows.take("journal"))?),
+        position: Some(JournalPosition::of(found.ver, &rows.take("journal"))?),
         realm: found.value,
         ver: found.ver,
         ..rows.entities()?
@@ -169,17 +191,16 @@ fn assemble(on: &impl ReadSource, sql: Sql, rows: Vec<Row>) -> Result<Option<Rea
 
 /// The rows of a realm by the name of their part.
 pub(crate) struct Rows {
-    pub(crate) sql: Sql,
     parts: HashMap<String, Vec<Row>>,
 }
 
 impl Rows {
-    pub(crate) fn by_part(sql: Sql, rows: Vec<Row>) -> Result<Self, Error> {
+    pub(crate) fn by_part(rows: Vec<Row>) -> Result<Self, Error> {
         let mut parts: HashMap<String, Vec<Row>> = HashMap::new();
         for row in rows {
-            parts.entry(row.text(sql, 3)?).or_default().push(row);
+            parts.entry(row.text(col!(PARTS.part))?).or_default().push(row);
         }
-        Ok(Self { sql, parts })
+        Ok(Self { parts })
     }
 
     /// Reads only the roles, groups and organizations.
@@ -208,11 +229,16 @@ impl Rows {
         part: &str,
         read: impl Fn(&Row) -> Result<T, Error>,
     ) -> Result<Vec<T>, Error> {
-        let sql = self.sql;
         let rows = self.take(part);
         let mut ordered = Vec::with_capacity(rows.len());
         for row in &rows {
-            ordered.push(((row.int(sql, 2)?, row.text(sql, 4)?, row.text(sql, 5)?, row.text(sql, 0)?), row));
+            let order = (
+                row.int(col!(PARTS.number))?,
+                row.text(col!(PARTS.label))?,
+                row.text(col!(PARTS.sublabel))?,
+                row.text(col!(PARTS.id))?,
+            );
+            ordered.push((order, row));
         }
         ordered.sort_by(|a, b| a.0.cmp(&b.0));
         let mut values = Vec::with_capacity(ordered.len());
@@ -223,8 +249,7 @@ impl Rows {
     }
 
     fn docs<T: serde::de::DeserializeOwned>(&mut self, part: &str) -> Result<Vec<T>, Error> {
-        let sql = self.sql;
-        self.list(part, |row| doc::read(sql, row, 1))
+        self.list(part, |row| doc::read(row, col!(PARTS.content)))
     }
 
     /// Fills the role list of each owner, by id, from a part whose rows are an owner's id and a role's.
@@ -235,7 +260,7 @@ impl Rows {
     ) -> Result<(), Error> {
         let mut lists: HashMap<String, Vec<RoleId>> = HashMap::new();
         for row in self.take(part) {
-            lists.entry(row.text(self.sql, 0)?).or_default().push(row.id(self.sql, 1)?);
+            lists.entry(row.text(col!(PARTS.id))?).or_default().push(row.id(col!(PARTS.content))?);
         }
         for (owner, roles) in owners {
             *roles = lists.remove(owner).unwrap_or_default();

@@ -8,8 +8,9 @@ use keyraft_model::{ClientUuid, Realm, RealmId};
 use crate::{
     Db, Error, Isolation, ReadSource, Tx, Versioned,
     changes::ChangeKind,
+    columns::{AnyOf, Column, col},
     doc, identity_providers, realm_journal, realm_migrations,
-    realm_parts::Rows,
+    realm_parts::{PARTS, Rows},
     source::{Row, args},
     sql::{Sql, statements},
 };
@@ -20,17 +21,18 @@ macro_rules! sweep {
         concat!(
             "DELETE FROM ", $table, " WHERE (realm_id, ", $first, $(", ", $second,)? ") IN (SELECT realm_id, ", $first,
             $(", ", $second,)? " FROM ", $table, " WHERE realm_id = $1 AND ", $first, " >= $2 ORDER BY ", $first,
-            " LIMIT $3) RETURNING ", $first
+            " LIMIT $3) RETURNING ", $first, " AS swept"
         )
     };
 }
 
-/// The realms `r` that meet a condition with their identity providers, in the columns of `realm_parts`. The fifth is the
+/// The realms `r` that meet a condition with their identity providers, in the columns of [`PARTS`]. `label` is the
 /// realm's name.
 macro_rules! with_providers {
     ($condition:literal) => {
         concat!(
-            "SELECT r.id, r.doc, r.ver, 'realm', r.name, '' FROM realm r", $condition,
+            "SELECT r.id, r.doc AS content, r.ver AS number, 'realm' AS part, r.name AS label, '' AS sublabel \
+             FROM realm r", $condition,
             " UNION ALL SELECT x.alias, x.doc, x.pos, x.list, r.name, '' FROM realm r JOIN identity_provider x \
              ON x.realm_id = r.id", $condition
         )
@@ -38,11 +40,11 @@ macro_rules! with_providers {
 }
 
 statements! {
-    LIST = with_providers!("");
+    pub(crate) LIST = with_providers!("");
     MENTIONING = "SELECT id, doc, ver FROM realm WHERE doc LIKE $1 ESCAPE '!' ORDER BY name";
     NAMES = "SELECT id, name FROM realm ORDER BY name";
-    FIND = with_providers!(" WHERE r.id = $1");
-    FIND_BY_NAME = with_providers!(" WHERE r.name = $1");
+    pub(crate) FIND = with_providers!(" WHERE r.id = $1");
+    pub(crate) FIND_BY_NAME = with_providers!(" WHERE r.name = $1");
     FIND_DOCUMENT = "SELECT id, doc, ver FROM realm WHERE id = $1";
     INSERT = "INSERT INTO realm (id, name, doc, ver) VALUES ($1, $2, $3, $4)";
     UPDATE = "UPDATE realm SET name = $3, doc = $4, ver = ver + 1 WHERE id = $1 AND ver = $2 RETURNING ver";
@@ -104,9 +106,12 @@ statements! {
     SWEEP_SIGN_IN = "DELETE FROM server_state WHERE doc = $1 AND name >= ('sign-in/' || $1 || '/' || $2) \
                      AND name <= (SELECT max(name) FROM (SELECT name FROM server_state WHERE doc = $1 \
                       AND name >= ('sign-in/' || $1 || '/' || $2) AND name < ('sign-in/' || $1 || '0') \
-                      ORDER BY name LIMIT $3) AS page) RETURNING substr(name, length(doc) + 10)";
+                      ORDER BY name LIMIT $3) AS page) RETURNING substr(name, length(doc) + 10) AS swept";
     SWEEP_COUNT = "DELETE FROM usr_count WHERE realm_id = $1";
 }
+
+/// The statements that return realms without their rows of identity providers.
+const DOCUMENTS: AnyOf = AnyOf(&[MENTIONING, FIND_DOCUMENT]);
 
 const SWEEPS: &[Sql] = &[
     SWEEP_USER_JOB,
@@ -158,6 +163,8 @@ const SWEEPS: &[Sql] = &[
     SWEEP_WEBHOOK_MESSAGE,
     SWEEP_MIGRATED_SESSION,
 ];
+/// The column in which each of [`SWEEPS`] returns the keys that it has deleted.
+const SWEPT: Column<'static> = AnyOf(SWEEPS).column("swept");
 
 /// The sweeps that [`delete_settings`] leaves out.
 const BESIDE_SETTINGS: &[Sql] = &[
@@ -185,9 +192,9 @@ const BATCH: u16 = 500;
 pub async fn list(on: &impl ReadSource) -> Result<Vec<Versioned<Realm>>, Error> {
     let mut by_name = BTreeMap::<_, Vec<_>>::new();
     for row in on.rows(LIST, args![]).await? {
-        by_name.entry(row.text(LIST, 4)?).or_default().push(row);
+        by_name.entry(row.text(col!(LIST.label))?).or_default().push(row);
     }
-    let read = |rows| from_rows(on, &mut Rows::by_part(LIST, rows)?);
+    let read = |rows| from_rows(on, &mut Rows::by_part(rows)?);
     by_name.into_values().filter_map(|rows| read(rows).transpose()).collect()
 }
 
@@ -195,27 +202,31 @@ pub async fn list(on: &impl ReadSource) -> Result<Vec<Versioned<Realm>>, Error> 
 /// parsed. They may lack their identity providers.
 pub async fn list_mentioning(on: &impl ReadSource, text: &str) -> Result<Vec<Versioned<Realm>>, Error> {
     let rows = on.rows(MENTIONING, args![crate::users::search::substring_pattern(text)]).await?;
-    rows.iter().map(|row| from_row(on, MENTIONING, row)).collect()
+    rows.iter().map(|row| from_row(on, row)).collect()
 }
 
 /// Returns the ids and names of all realms, ordered by name.
 pub async fn names(on: &impl ReadSource) -> Result<Vec<(RealmId, String)>, Error> {
-    on.rows(NAMES, args![]).await?.iter().map(|row| Ok((row.id(NAMES, 0)?, row.text(NAMES, 1)?))).collect()
+    on.rows(NAMES, args![])
+        .await?
+        .iter()
+        .map(|row| Ok((row.id(col!(NAMES.id))?, row.text(col!(NAMES.name))?)))
+        .collect()
 }
 
 /// Finds a realm by id.
 pub async fn find(on: &impl ReadSource, id: &RealmId) -> Result<Option<Versioned<Realm>>, Error> {
-    from_rows(on, &mut Rows::by_part(FIND, on.rows(FIND, args![id.as_str()]).await?)?)
+    from_rows(on, &mut Rows::by_part(on.rows(FIND, args![id.as_str()]).await?)?)
 }
 
 /// Finds a realm by its case-sensitive name.
 pub async fn find_by_name(on: &impl ReadSource, name: &str) -> Result<Option<Versioned<Realm>>, Error> {
-    from_rows(on, &mut Rows::by_part(FIND_BY_NAME, on.rows(FIND_BY_NAME, args![name]).await?)?)
+    from_rows(on, &mut Rows::by_part(on.rows(FIND_BY_NAME, args![name]).await?)?)
 }
 
 /// Finds a realm's own row, without the identity providers that have theirs.
 pub(crate) async fn find_document(tx: &Tx, id: &RealmId) -> Result<Option<Versioned<Realm>>, Error> {
-    tx.row(FIND_DOCUMENT, args![id.as_str()]).await?.map(|row| from_row(tx, FIND_DOCUMENT, &row)).transpose()
+    tx.row(FIND_DOCUMENT, args![id.as_str()]).await?.map(|row| from_row(tx, &row)).transpose()
 }
 
 /// Inserts a realm's settings and returns their version.
@@ -256,7 +267,7 @@ async fn update_document(tx: &Tx, realm: &Realm, ver: i64) -> Result<i64, Error>
     let id = realm.id.as_str();
     let doc = doc::write_sealed(tx.sealer(), "realm", id, realm)?;
     let row = tx.row(UPDATE, args![id, ver, &realm.name, doc]).await?.ok_or_else(|| Error::stale(UPDATE))?;
-    let ver = row.int(UPDATE, 0)?;
+    let ver = row.int(col!(UPDATE.ver))?;
     tx.changed(ChangeKind::Realm, id, id, Some(ver));
     Ok(ver)
 }
@@ -312,14 +323,14 @@ pub async fn raise_above(tx: &Tx, id: &RealmId, earlier: i64) -> Result<(), Erro
 async fn delete_all(tx: &Tx, sql: Sql, id: &RealmId) -> Result<(), Error> {
     let mut next = Some(String::new());
     while let Some(from) = next {
-        next = delete_batch(tx, sql, id.as_str(), &from).await?;
+        next = delete_batch(tx, sql, SWEPT, id.as_str(), &from).await?;
     }
     Ok(())
 }
 
 /// Returns the deleted realms that still have rows.
 pub async fn list_pending_sweep(on: &impl ReadSource) -> Result<Vec<RealmId>, Error> {
-    on.rows(LIST_DOOMED, args![]).await?.iter().map(|row| row.id(LIST_DOOMED, 0)).collect()
+    on.rows(LIST_DOOMED, args![]).await?.iter().map(|row| row.id(col!(LIST_DOOMED.id))).collect()
 }
 
 /// Deletes the rows of a deleted realm in batches of 500, one transaction each, which frees its id. Does nothing for
@@ -342,7 +353,7 @@ pub async fn sweep(db: &Db, id: &RealmId) -> Result<(), Error> {
                 if tx.exec(LOCK_DOOMED, args![id]).await? == 0 {
                     return Ok(None);
                 }
-                delete_batch(&tx, sql, id, from).await
+                delete_batch(&tx, sql, SWEPT, id, from).await
             });
             next = step.await?;
         }
@@ -365,27 +376,39 @@ async fn is_pending_sweep(on: &impl ReadSource, id: &str) -> Result<bool, Error>
 ///
 /// PostgreSQL and CockroachDB keep deleted rows for a while, and a batch from the front would step over them all. Only
 /// the last batch starts there again, for rows that requests in flight wrote behind the cursor.
-pub(crate) async fn delete_batch(tx: &Tx, sql: Sql, id: &str, from: &str) -> Result<Option<String>, Error> {
+pub(crate) async fn delete_batch(
+    tx: &Tx,
+    sql: Sql,
+    key: Column<'_>,
+    id: &str,
+    from: &str,
+) -> Result<Option<String>, Error> {
     let rows = tx.rows(sql.uncached(), args![id, from, i64::from(BATCH)]).await?;
     if rows.len() < usize::from(BATCH) {
         return Ok((!from.is_empty()).then(String::new));
     }
-    let keys = rows.iter().map(|row| row.text(sql, 0)).collect::<Result<Vec<_>, _>>()?;
+    let keys = rows.iter().map(|row| row.text(key)).collect::<Result<Vec<_>, _>>()?;
     Ok(keys.into_iter().max())
 }
 
 /// Takes a realm with its identity providers from its rows.
 pub(crate) fn from_rows(on: &impl ReadSource, rows: &mut Rows) -> Result<Option<Versioned<Realm>>, Error> {
-    let sql = rows.sql;
-    let Some(mut found) = rows.list("realm", |row| from_row(on, sql, row))?.pop() else { return Ok(None) };
+    let Some(row) = rows.take("realm").pop() else { return Ok(None) };
+    let value = open(on, &row.text(col!(PARTS.id))?, &row, col!(PARTS.content))?;
+    let mut found = Versioned { value, ver: row.int(col!(PARTS.number))? };
+
     let entries = identity_providers::read(on, &found.value.id, rows)?;
     identity_providers::attach(&mut found.value, entries);
     Ok(Some(found))
 }
 
 /// Reads a realm's own row, which starts with its id, `doc` and version.
-pub(crate) fn from_row(on: &impl ReadSource, sql: Sql, row: &Row) -> Result<Versioned<Realm>, Error> {
-    let id = row.text(sql, 0)?;
-    let value = doc::read_sealed(on.sealer(), "realm", &id, sql, row, 1)?;
-    Ok(Versioned { value, ver: row.int(sql, 2)? })
+fn from_row(on: &impl ReadSource, row: &Row) -> Result<Versioned<Realm>, Error> {
+    let value = open(on, &row.text(col!(DOCUMENTS.id))?, row, col!(DOCUMENTS.doc))?;
+    Ok(Versioned { value, ver: row.int(col!(DOCUMENTS.ver))? })
+}
+
+/// Reads the realm `id` from a column with its document, opening its secrets.
+pub(crate) fn open(on: &impl ReadSource, id: &str, row: &Row, doc: Column<'_>) -> Result<Realm, Error> {
+    doc::read_sealed(on.sealer(), "realm", id, row, doc)
 }

@@ -3,7 +3,8 @@
 use keyraft_model::{RealmId, UnixMs, UserId, user::RemovedUser};
 
 use crate::{
-    Error, ReadSource, Sql, Tx,
+    Error, ReadSource, Tx,
+    columns::{AnyOf, col},
     source::{Row, args},
     sql::statements,
 };
@@ -21,12 +22,15 @@ statements! {
     DELETE = "DELETE FROM removed_usr WHERE realm_id = $1 AND id = $2";
 }
 
-fn read(sql: Sql, row: &Row) -> Result<RemovedUser, Error> {
+/// The statements that return removed users.
+const USERS: AnyOf = AnyOf(&[MATCHING, LIST]);
+
+fn read(row: &Row) -> Result<RemovedUser, Error> {
     Ok(RemovedUser {
-        id: row.id(sql, 0)?,
-        username: row.text(sql, 1)?,
-        email: Some(row.text(sql, 2)?).filter(|address| !address.is_empty()),
-        removed_at: UnixMs(row.int(sql, 3)?),
+        id: row.id(col!(USERS.id))?,
+        username: row.text(col!(USERS.username))?,
+        email: Some(row.text(col!(USERS.email))?).filter(|address| !address.is_empty()),
+        removed_at: UnixMs(row.int(col!(USERS.at_ms))?),
     })
 }
 
@@ -39,7 +43,7 @@ pub async fn matching(
     email: &str,
 ) -> Result<Vec<RemovedUser>, Error> {
     let rows = on.rows(MATCHING, args![realm.as_str(), id, username, email]).await?;
-    rows.iter().map(|row| read(MATCHING, row)).collect()
+    rows.iter().map(read).collect()
 }
 
 /// Returns a page of a realm's markers by username.
@@ -49,7 +53,7 @@ pub async fn list(
     first: i64,
     max: i64,
 ) -> Result<Vec<RemovedUser>, Error> {
-    on.rows(LIST, args![realm.as_str(), max, first]).await?.iter().map(|row| read(LIST, row)).collect()
+    on.rows(LIST, args![realm.as_str(), max, first]).await?.iter().map(read).collect()
 }
 
 /// Stores a marker in place of any with the same id.

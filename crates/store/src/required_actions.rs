@@ -3,7 +3,8 @@
 use keyraft_model::{RealmId, RequiredAction};
 
 use crate::{
-    Error, ReadSource, Tx, Versioned, bulk, doc, realm_journal::JournalEntry, source::args, sql::statements,
+    Error, ReadSource, Tx, Versioned, bulk, columns::col, doc, realm_journal::JournalEntry, source::args,
+    sql::statements,
 };
 
 statements! {
@@ -17,7 +18,9 @@ statements! {
 /// Returns all required actions of a realm, by ascending priority.
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<RequiredAction>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
-    rows.iter().map(|row| Ok(Versioned { value: doc::read(LIST, row, 0)?, ver: row.int(LIST, 1)? })).collect()
+    rows.iter()
+        .map(|row| Ok(Versioned { value: doc::read(row, col!(LIST.doc))?, ver: row.int(col!(LIST.ver))? }))
+        .collect()
 }
 
 /// Inserts a required action and returns its version.
@@ -48,7 +51,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, action: &RequiredAction, ver: i64)
     let args = args![realm.as_str(), &action.alias, ver, action.priority, doc::write(action)?];
     let row = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?;
     touch(tx, realm);
-    row.int(UPDATE, 0)
+    row.int(col!(UPDATE.ver))
 }
 
 /// Deletes a required action and returns whether it existed.

@@ -11,7 +11,9 @@ use keyraft_model::{
     authorization::{AuthorizationEntity, EntityId, ResourceServer},
 };
 
-use crate::{Error, ReadSource, Tx, Versioned, changes::ChangeKind, doc, source::args, sql::statements};
+use crate::{
+    Error, ReadSource, Tx, Versioned, changes::ChangeKind, columns::col, doc, source::args, sql::statements,
+};
 
 statements! {
     FIND = "SELECT s.doc, s.epoch, s.rev, s.converted, c.ver FROM authz_server s \
@@ -70,12 +72,12 @@ pub async fn find(
 ) -> Result<Option<Versioned<ResourceServerHead>>, Error> {
     let Some(row) = on.row(FIND, args![realm.as_str(), client.as_str()]).await? else { return Ok(None) };
     let head = ResourceServerHead {
-        server: doc::read(FIND, &row, 0)?,
-        epoch: row.text(FIND, 1)?,
-        rev: row.int(FIND, 2)?,
-        is_converted: row.bool(FIND, 3)?,
+        server: doc::read(&row, col!(FIND.doc))?,
+        epoch: row.text(col!(FIND.epoch))?,
+        rev: row.int(col!(FIND.rev))?,
+        is_converted: row.bool(col!(FIND.converted))?,
     };
-    Ok(Some(Versioned { value: head, ver: row.int(FIND, 4)? }))
+    Ok(Some(Versioned { value: head, ver: row.int(col!(FIND.ver))? }))
 }
 
 /// Gives a client a new resource server in place of any that it has.
@@ -102,7 +104,7 @@ pub async fn replace(
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<ResourceServerHead>, Error> {
     let mut heads = Vec::new();
     for row in on.rows(CLIENTS, args![realm.as_str()]).await? {
-        heads.extend(find(on, realm, &row.id(CLIENTS, 0)?).await?.map(|found| found.value));
+        heads.extend(find(on, realm, &row.id(col!(CLIENTS.id))?).await?.map(|found| found.value));
     }
     Ok(heads)
 }

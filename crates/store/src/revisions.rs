@@ -3,7 +3,13 @@
 use keyraft_model::{RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize};
 
-use crate::{Db, Error, ReadSource, Tx, doc, events, source::args, sql::statements};
+use crate::{
+    Db, Error, ReadSource, Tx,
+    columns::{Column, col},
+    doc, events,
+    source::args,
+    sql::statements,
+};
 
 statements! {
     INSERT = "INSERT INTO revision (realm_id, id, path, series, num, usr_id, at_ms, pos, doc) \
@@ -140,7 +146,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, revision: &Revision) -> Result<(),
 
 /// Returns the revision with that id.
 pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &str) -> Result<Option<Revision>, Error> {
-    on.row(FIND, args![realm.as_str(), id]).await?.map(|row| doc::read(FIND, &row, 0)).transpose()
+    on.row(FIND, args![realm.as_str(), id]).await?.map(|row| doc::read(&row, col!(FIND.doc))).transpose()
 }
 
 /// Returns the edit of an object that has the highest number.
@@ -150,7 +156,7 @@ pub async fn last_edit(
     object: &str,
 ) -> Result<Option<Revision>, Error> {
     let row = on.row(FIND_LAST, args![realm.as_str(), key(object)]).await?;
-    row.map(|row| doc::read(FIND_LAST, &row, 0)).transpose()
+    row.map(|row| doc::read(&row, col!(FIND_LAST.doc))).transpose()
 }
 
 /// Returns the newest revisions older than `before`: those at or below a path, or all of the realm if it is empty.
@@ -161,14 +167,14 @@ pub async fn list(
     before: UnixMs,
     limit: i64,
 ) -> Result<Vec<Revision>, Error> {
-    let (sql, rows) = if path.is_empty() {
-        (NEWEST, on.rows(NEWEST, args![realm.as_str(), before.0, limit]).await?)
+    let rows = if path.is_empty() {
+        on.rows(NEWEST, args![realm.as_str(), before.0, limit]).await?
     } else {
         // `0` is the character after the slash.
         let args = args![realm.as_str(), key(path) + "/", key(path) + "0", before.0, limit];
-        (NEWEST_BELOW, on.rows(NEWEST_BELOW, args).await?)
+        on.rows(NEWEST_BELOW, args).await?
     };
-    rows.iter().map(|row| doc::read(sql, row, 0)).collect()
+    rows.iter().map(|row| doc::read(row, col!([NEWEST, NEWEST_BELOW].doc))).collect()
 }
 
 /// Deletes the revisions about a user.
@@ -181,18 +187,24 @@ pub(crate) async fn delete_of_user(tx: &Tx, realm: &RealmId, user: &UserId) -> R
 /// # Errors
 /// [`Error::Unavailable`]; the next call deletes the remaining rows.
 pub async fn delete_before(db: &Db, before: UnixMs) -> Result<u64, Error> {
-    delete_by_age(db, DELETE_BEFORE, before).await
+    delete_by_age(db, DELETE_BEFORE, col!(DELETE_BEFORE.at_ms), before).await
 }
 
 /// Repeats a statement that deletes a batch of the rows between two times, and returns their times.
-pub(crate) async fn delete_by_age(db: &Db, sql: crate::Sql, before: UnixMs) -> Result<u64, Error> {
+pub(crate) async fn delete_by_age(
+    db: &Db,
+    sql: crate::Sql,
+    time: Column<'_>,
+    before: UnixMs,
+) -> Result<u64, Error> {
     let mut deleted = 0;
     let mut from = i64::MIN;
     loop {
         let args = args![from, before.0, i64::from(BATCH)];
         let rows = db.rows_autocommit(sql.uncached(), args).await?;
         for row in &rows {
-            (deleted, from) = (deleted + 1, from.max(row.int(sql, 0)?));
+            deleted += 1;
+            from = from.max(row.int(time)?);
         }
         if rows.len() < usize::from(BATCH) {
             return Ok(deleted);

@@ -6,18 +6,21 @@ use keyraft_model::{ClientUuid, GroupId, RealmId, RoleId, ScopeId, UserId, workf
 use crate::{
     Error, ReadSource, Tx, bulk,
     changes::ChangeKind,
+    columns::{AnyOf, col},
+    groups,
     realm_journal::JournalEntry,
+    roles,
     source::{Row, args},
     sql::{Sql, statements},
     workflows,
 };
 
 statements! {
-    OF_USER = "SELECT role_id FROM usr_role WHERE realm_id = $1 AND usr_id = $2 ORDER BY role_id";
-    OF_GROUP = "SELECT role_id FROM grp_role WHERE realm_id = $1 AND grp_id = $2 ORDER BY role_id";
-    OF_ROLE = "SELECT child_id FROM role_composite WHERE realm_id = $1 AND role_id = $2 ORDER BY child_id";
-    OF_CLIENT = "SELECT role_id FROM client_role WHERE realm_id = $1 AND client_id = $2 ORDER BY role_id";
-    OF_SCOPE = "SELECT role_id FROM scope_role WHERE realm_id = $1 AND scope_id = $2 ORDER BY role_id";
+    OF_USER = "SELECT role_id AS listed_id FROM usr_role WHERE realm_id = $1 AND usr_id = $2 ORDER BY role_id";
+    OF_GROUP = "SELECT role_id AS listed_id FROM grp_role WHERE realm_id = $1 AND grp_id = $2 ORDER BY role_id";
+    OF_ROLE = "SELECT child_id AS listed_id FROM role_composite WHERE realm_id = $1 AND role_id = $2 ORDER BY child_id";
+    OF_CLIENT = "SELECT role_id AS listed_id FROM client_role WHERE realm_id = $1 AND client_id = $2 ORDER BY role_id";
+    OF_SCOPE = "SELECT role_id AS listed_id FROM scope_role WHERE realm_id = $1 AND scope_id = $2 ORDER BY role_id";
     ADD_TO_USER = "INSERT INTO usr_role (realm_id, usr_id, role_id) VALUES ($1, $2, $3) \
                    ON CONFLICT (realm_id, usr_id, role_id) DO NOTHING";
     ADD_TO_GROUP = "INSERT INTO grp_role (realm_id, grp_id, role_id) VALUES ($1, $2, $3) \
@@ -34,6 +37,9 @@ statements! {
     TAKE_FROM_CLIENT = "DELETE FROM client_role WHERE realm_id = $1 AND client_id = $2 AND role_id = $3";
     TAKE_FROM_SCOPE = "DELETE FROM scope_role WHERE realm_id = $1 AND scope_id = $2 AND role_id = $3";
 }
+
+/// The statements that return an owner's document and then the ids of its roles, all in the column `content`.
+const WITH_OWNER: AnyOf = AnyOf(&[groups::FIND, roles::FIND]);
 
 /// The owner of a list of roles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,15 +103,16 @@ impl RolesOf<'_> {
 pub async fn list(on: &impl ReadSource, realm: &RealmId, owner: RolesOf<'_>) -> Result<Vec<RoleId>, Error> {
     let sql = owner.statements().list;
     let rows = on.rows(sql, args![realm.as_str(), owner.id()]).await?;
-    rows.iter().map(|row| row.id(sql, 0)).collect()
+    rows.iter().map(|row| row.id(col!([OF_USER, OF_GROUP, OF_ROLE, OF_CLIENT, OF_SCOPE].listed_id))).collect()
 }
 
-/// Splits ordered rows into that of an owner, which has 0 in the third column, and the ids of its roles.
-pub(crate) fn split_owner(sql: Sql, rows: &[Row]) -> Result<Option<(&Row, Vec<RoleId>)>, Error> {
+/// Splits the rows of a [`WITH_OWNER`] statement into that of the owner and the ids of its roles.
+pub(crate) fn split_owner(rows: &[Row]) -> Result<Option<(&Row, Vec<RoleId>)>, Error> {
     match rows.split_first() {
-        Some((owner, roles)) if owner.int(sql, 2)? == 0 => {
-            Ok(Some((owner, roles.iter().map(|row| row.id(sql, 0)).collect::<Result<_, _>>()?)))
-        }
+        Some((owner, others)) if owner.int(col!(WITH_OWNER.is_role))? == 0 => Ok(Some((
+            owner,
+            others.iter().map(|row| row.id(col!(WITH_OWNER.content))).collect::<Result<_, _>>()?,
+        ))),
         _ => Ok(None),
     }
 }

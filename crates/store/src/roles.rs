@@ -6,19 +6,20 @@ use keyraft_model::{RealmId, Role, RoleId, User};
 
 use crate::{
     Error, ReadSource, Tx, Versioned, bulk,
+    columns::col,
     dependents::Rows,
     doc,
     realm_journal::JournalEntry,
     role_lists,
     role_lists::RolesOf,
     source::{Row, args},
-    sql::{Sql, statements},
+    sql::statements,
 };
 
 statements! {
     LIST = "SELECT doc, ver FROM role WHERE realm_id = $1 ORDER BY client_id, name";
     /// The role, with its version, and its composites.
-    FIND = "SELECT doc, ver, CAST(0 AS BIGINT) FROM role WHERE realm_id = $1 AND id = $2 \
+    pub(crate) FIND = "SELECT doc AS content, ver, CAST(0 AS BIGINT) AS is_role FROM role WHERE realm_id = $1 AND id = $2 \
             UNION ALL SELECT child_id, 0, 1 FROM role_composite WHERE realm_id = $1 AND role_id = $2 ORDER BY 3, 1";
     FIND_ID = "SELECT id FROM role WHERE realm_id = $1 AND client_id = '' AND name = $2";
     COMPOSITES = "SELECT role_id, child_id FROM role_composite WHERE realm_id = $1 ORDER BY role_id, child_id";
@@ -39,10 +40,13 @@ statements! {
 /// Returns all roles of a realm and of its clients, with their composites.
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<Versioned<Role>>, Error> {
     let rows = on.rows(LIST, args![realm.as_str()]).await?;
-    let mut roles = rows.iter().map(|row| from_row(LIST, row)).collect::<Result<Vec<_>, _>>()?;
+    let mut roles = rows.iter().map(from_row).collect::<Result<Vec<_>, _>>()?;
     let mut included: HashMap<String, Vec<RoleId>> = HashMap::new();
     for row in on.rows(COMPOSITES, args![realm.as_str()]).await? {
-        included.entry(row.text(COMPOSITES, 0)?).or_default().push(row.id(COMPOSITES, 1)?);
+        included
+            .entry(row.text(col!(COMPOSITES.role_id))?)
+            .or_default()
+            .push(row.id(col!(COMPOSITES.child_id))?);
     }
     for role in &mut roles {
         role.value.composites = included.remove(role.value.id.as_str()).unwrap_or_default();
@@ -57,15 +61,14 @@ pub async fn find(
     id: &RoleId,
 ) -> Result<Option<Versioned<Role>>, Error> {
     let rows = on.rows(FIND, args![realm.as_str(), id.as_str()]).await?;
-    let Some((row, composites)) = role_lists::split_owner(FIND, &rows)? else { return Ok(None) };
-    let mut role = from_row(FIND, row)?;
-    role.value.composites = composites;
-    Ok(Some(role))
+    let Some((row, composites)) = role_lists::split_owner(&rows)? else { return Ok(None) };
+    let value = Role { composites, ..doc::read(row, col!(FIND.content))? };
+    Ok(Some(Versioned { value, ver: row.int(col!(FIND.ver))? }))
 }
 
 /// Returns the id of the realm role with that name.
 pub async fn find_id(on: &impl ReadSource, realm: &RealmId, name: &str) -> Result<Option<RoleId>, Error> {
-    on.row(FIND_ID, args![realm.as_str(), name]).await?.map(|row| row.id(FIND_ID, 0)).transpose()
+    on.row(FIND_ID, args![realm.as_str(), name]).await?.map(|row| row.id(col!(FIND_ID.id))).transpose()
 }
 
 /// Inserts a role with its composites and returns its version.
@@ -123,10 +126,10 @@ pub async fn update(tx: &Tx, realm: &RealmId, role: &Role, ver: i64) -> Result<i
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &RoleId) -> Result<bool, Error> {
     Rows::RoleMappings.delete_all(tx, realm, id.as_str()).await?;
     for parent in tx.rows(DELETE_CHILD, args![realm.as_str(), id.as_str()]).await? {
-        changed_composite(tx, realm, parent.text(DELETE_CHILD, 0)?, id);
+        changed_composite(tx, realm, parent.text(col!(DELETE_CHILD.role_id))?, id);
     }
     for group in tx.rows(DELETE_OF_GROUPS, args![realm.as_str(), id.as_str()]).await? {
-        tx.changed_part(realm.as_str(), &group.text(DELETE_OF_GROUPS, 0)?);
+        tx.changed_part(realm.as_str(), &group.text(col!(DELETE_OF_GROUPS.grp_id))?);
     }
     if tx.exec(DELETE_OF_SCOPES, args![realm.as_str(), id.as_str()]).await? > 0 {
         tx.journal(realm.as_str(), JournalEntry::All);
@@ -152,7 +155,12 @@ pub async fn users_with(
 ) -> Result<Vec<Versioned<User>>, Error> {
     let rows = on.rows(USERS_WITH, args![realm.as_str(), id.as_str(), max.max(0), first.max(0)]).await?;
     rows.iter()
-        .map(|row| Ok(Versioned { value: doc::read(USERS_WITH, row, 0)?, ver: row.int(USERS_WITH, 1)? }))
+        .map(|row| {
+            Ok(Versioned {
+                value: doc::read(row, col!(USERS_WITH.doc))?,
+                ver: row.int(col!(USERS_WITH.ver))?,
+            })
+        })
         .collect()
 }
 
@@ -165,6 +173,6 @@ fn to_doc(role: &Role) -> Result<String, Error> {
     doc::write(&Role { composites: Vec::new(), ..role.clone() })
 }
 
-fn from_row(sql: Sql, row: &Row) -> Result<Versioned<Role>, Error> {
-    Ok(Versioned { value: doc::read(sql, row, 0)?, ver: row.int(sql, 1)? })
+fn from_row(row: &Row) -> Result<Versioned<Role>, Error> {
+    Ok(Versioned { value: doc::read(row, col!(LIST.doc))?, ver: row.int(col!(LIST.ver))? })
 }

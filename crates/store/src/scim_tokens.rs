@@ -3,7 +3,9 @@
 use keyraft_model::{OrganizationId, RealmId, ScimToken, UnixMs};
 
 use crate::{
-    Error, ReadSource, Sql, Tx, doc,
+    Error, ReadSource, Tx,
+    columns::{AnyOf, col},
+    doc,
     source::{Row, args},
     sql::statements,
 };
@@ -13,21 +15,24 @@ statements! {
     FIND_BY_DIGEST = "SELECT doc, used_ms FROM scim_token WHERE realm_id = $1 AND digest = $2";
     LIST = "SELECT doc, used_ms FROM scim_token WHERE realm_id = $1 ORDER BY id";
     LIST_OF_ORGANIZATION = "SELECT doc, used_ms FROM scim_token WHERE realm_id = $1 AND org_id = $2";
-    COUNT = "SELECT count(*) FROM scim_token WHERE realm_id = $1";
+    COUNT = "SELECT count(*) AS total FROM scim_token WHERE realm_id = $1";
     INSERT = "INSERT INTO scim_token (realm_id, id, digest, org_id, used_ms, doc) VALUES ($1, $2, $3, $4, 0, $5)";
     RECORD_USE = "UPDATE scim_token SET used_ms = $3 WHERE realm_id = $1 AND id = $2 AND used_ms = $4";
     DELETE = "DELETE FROM scim_token WHERE realm_id = $1 AND id = $2";
     DELETE_OF_ORGANIZATION = "DELETE FROM scim_token WHERE realm_id = $1 AND org_id = $2";
 }
 
-fn read(sql: Sql, row: &Row) -> Result<ScimToken, Error> {
-    let used = row.int(sql, 1)?;
-    Ok(ScimToken { last_used_at: (used > 0).then_some(UnixMs(used)), ..doc::read(sql, row, 0)? })
+/// The statements that return tokens.
+const TOKENS: AnyOf = AnyOf(&[FIND, FIND_BY_DIGEST, LIST, LIST_OF_ORGANIZATION]);
+
+fn read(row: &Row) -> Result<ScimToken, Error> {
+    let used = row.int(col!(TOKENS.used_ms))?;
+    Ok(ScimToken { last_used_at: (used > 0).then_some(UnixMs(used)), ..doc::read(row, col!(TOKENS.doc))? })
 }
 
 /// Finds a token by id.
 pub async fn find(on: &impl ReadSource, realm: &RealmId, id: &str) -> Result<Option<ScimToken>, Error> {
-    on.row(FIND, args![realm.as_str(), id]).await?.map(|row| read(FIND, &row)).transpose()
+    on.row(FIND, args![realm.as_str(), id]).await?.map(|row| read(&row)).transpose()
 }
 
 /// Finds a token by its digest, even if it has expired.
@@ -37,12 +42,12 @@ pub async fn find_by_digest(
     digest: &str,
 ) -> Result<Option<ScimToken>, Error> {
     let row = on.row(FIND_BY_DIGEST, args![realm.as_str(), digest]).await?;
-    row.map(|row| read(FIND_BY_DIGEST, &row)).transpose()
+    row.map(|row| read(&row)).transpose()
 }
 
 /// Returns a realm's tokens, ordered by id.
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<ScimToken>, Error> {
-    on.rows(LIST, args![realm.as_str()]).await?.iter().map(|row| read(LIST, row)).collect()
+    on.rows(LIST, args![realm.as_str()]).await?.iter().map(read).collect()
 }
 
 /// Returns the tokens that are confined to an organization.
@@ -52,12 +57,12 @@ pub async fn list_of(
     organization: &OrganizationId,
 ) -> Result<Vec<ScimToken>, Error> {
     let rows = on.rows(LIST_OF_ORGANIZATION, args![realm.as_str(), organization.as_str()]).await?;
-    rows.iter().map(|row| read(LIST_OF_ORGANIZATION, row)).collect()
+    rows.iter().map(read).collect()
 }
 
 /// Counts a realm's tokens.
 pub async fn count(on: &impl ReadSource, realm: &RealmId) -> Result<i64, Error> {
-    on.row(COUNT, args![realm.as_str()]).await?.map_or(Ok(0), |row| row.int(COUNT, 0))
+    on.row(COUNT, args![realm.as_str()]).await?.map_or(Ok(0), |row| row.int(col!(COUNT.total)))
 }
 
 /// Inserts a token as unused.

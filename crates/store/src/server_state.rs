@@ -3,7 +3,7 @@
 //! Names that begin with `sign-in/` belong to [`crate::sessions::last_sign_ins`], and those with `node/` to
 //! [`crate::node_addresses`].
 
-use crate::{Db, Error, ReadSource, Tx, Versioned, source::args, sql::statements};
+use crate::{Db, Error, ReadSource, Tx, Versioned, columns::col, source::args, sql::statements};
 
 statements! {
     FIND = "SELECT doc, ver FROM server_state WHERE name = $1";
@@ -17,7 +17,8 @@ pub const OWNER: &str = "owner";
 /// Finds a document by name.
 pub async fn find(on: &impl ReadSource, name: &str) -> Result<Option<Versioned<String>>, Error> {
     let row = on.row(FIND, args![name]).await?;
-    row.map(|row| Ok(Versioned { value: row.text(FIND, 0)?, ver: row.int(FIND, 1)? })).transpose()
+    row.map(|row| Ok(Versioned { value: row.text(col!(FIND.doc))?, ver: row.int(col!(FIND.ver))? }))
+        .transpose()
 }
 
 /// Writes a document if it is still at `ver`, or if it is absent and `ver` is `None`. Returns whether it was written.

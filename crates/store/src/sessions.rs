@@ -30,7 +30,7 @@ pub use self::{
     reap::{ReapedSessions, latest_expiry, reap_deliveries, reap_fences, reap_sessions},
     sign_ins::{SignIn, last_sign_ins},
 };
-use crate::{Error, Sql, source::Row};
+use crate::Sql;
 
 /// A position in the log across all its epochs. A later version replaces an earlier one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -103,8 +103,4 @@ const BUCKETS: i64 = 16;
 fn bucket(sid: &str) -> i64 {
     // The last characters are random; the first ones identify the owner.
     i64::from(sid.bytes().next_back().unwrap_or_default()) % BUCKETS
-}
-
-fn version(sql: Sql, row: &Row, column: usize) -> Result<RowVersion, Error> {
-    Ok(RowVersion { epoch: row.int(sql, column)?, index: row.int(sql, column + 1)? })
 }

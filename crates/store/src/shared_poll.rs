@@ -12,7 +12,11 @@ use tokio::{
 };
 
 use crate::{
-    Db, DbFlavor, Error, ReadSource as _, server_state::OWNER, sessions::RowVersion, source::args,
+    Db, DbFlavor, Error, ReadSource as _,
+    columns::{AnyOf, col},
+    server_state::OWNER,
+    sessions::RowVersion,
+    source::args,
     sql::statements,
 };
 
@@ -26,11 +30,12 @@ const POSITION: &str = "sessions";
 macro_rules! poll {
     ($is_read_only:literal) => {
         concat!(
-            "SELECT COALESCE((SELECT doc FROM server_state WHERE name = $1), ''), \
-             COALESCE((SELECT epoch FROM flush_position WHERE name = $2), 0), \
-             COALESCE((SELECT idx FROM flush_position WHERE name = $2), 0), \
-             COALESCE((SELECT id FROM change ORDER BY bucket, at_ms, id LIMIT 1), ''), ",
-            $is_read_only
+            "SELECT COALESCE((SELECT doc FROM server_state WHERE name = $1), '') AS owner_doc, \
+             COALESCE((SELECT epoch FROM flush_position WHERE name = $2), 0) AS epoch, \
+             COALESCE((SELECT idx FROM flush_position WHERE name = $2), 0) AS idx, \
+             COALESCE((SELECT id FROM change ORDER BY bucket, at_ms, id LIMIT 1), '') AS first_change, ",
+            $is_read_only,
+            " AS is_read_only"
         )
     };
 }
@@ -39,6 +44,9 @@ statements! {
     POLL = poll!("false");
     POLL_PG = poll!("current_setting('transaction_read_only') = 'on'");
 }
+
+/// The poll of each database.
+const POLLS: AnyOf = AnyOf(&[POLL, POLL_PG]);
 
 /// The state of the database at one run.
 #[derive(Clone, Debug)]
@@ -73,10 +81,10 @@ async fn read(db: &Db) -> Result<PollResult, Error> {
     let sql = if db.flavor() == DbFlavor::Sqlite { POLL } else { POLL_PG };
     let row = db.row(sql, args![OWNER, POSITION]).await?.ok_or_else(|| Error::stale(sql))?;
     Ok(PollResult {
-        owner: row.text(sql, 0)?,
-        position: RowVersion { epoch: row.int(sql, 1)?, index: row.int(sql, 2)? },
-        has_changes: !row.text(sql, 3)?.is_empty(),
-        is_read_only: row.bool(sql, 4)?,
+        owner: row.text(col!(POLLS.owner_doc))?,
+        position: RowVersion { epoch: row.int(col!(POLLS.epoch))?, index: row.int(col!(POLLS.idx))? },
+        has_changes: !row.text(col!(POLLS.first_change))?.is_empty(),
+        is_read_only: row.bool(col!(POLLS.is_read_only))?,
         expires,
     })
 }

@@ -1,12 +1,12 @@
 //! The arguments and rows of statements, and the [`ReadSource`] that runs them.
 
 use sqlx::{
-    Row as _, SqlStr,
+    Decode, Row as _, SqlStr, Type,
     postgres::{PgRow, Postgres},
     sqlite::{Sqlite, SqliteRow},
 };
 
-use crate::{Error, Sealer, Sql, erased::BoxFuture};
+use crate::{Error, Sealer, Sql, columns::Column, erased::BoxFuture};
 
 /// A statement's argument.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,34 +62,59 @@ macro_rules! args {
 }
 pub(crate) use args;
 
-/// A row of either database.
-pub enum Row {
+/// A row of a statement's result. Its values are read by the name of their [`Column`].
+pub struct Row {
+    /// The name of the statement, for errors.
+    statement: &'static str,
+    values: DriverRow,
+}
+
+enum DriverRow {
     /// A row of PostgreSQL or CockroachDB.
     Pg(PgRow),
-    /// A row of SQLite.
     Lite(SqliteRow),
 }
 
-macro_rules! column {
-    ($name:ident, $type:ty) => {
-        pub(crate) fn $name(&self, sql: Sql, column: usize) -> Result<$type, Error> {
-            match self {
-                Self::Pg(row) => row.try_get(column),
-                Self::Lite(row) => row.try_get(column),
-            }
-            .map_err(|error| Error::Corrupt { statement: sql.name, source: Box::new(error) })
-        }
-    };
-}
-
 impl Row {
-    column!(text, String);
-    column!(int, i64);
-    column!(bool, bool);
+    pub(crate) fn of_pg(sql: Sql, row: PgRow) -> Self {
+        Self { statement: sql.name, values: DriverRow::Pg(row) }
+    }
+
+    fn of_lite(sql: Sql, row: SqliteRow) -> Self {
+        Self { statement: sql.name, values: DriverRow::Lite(row) }
+    }
+
+    pub(crate) fn text(&self, column: Column<'_>) -> Result<String, Error> {
+        self.get(column)
+    }
+
+    pub(crate) fn int(&self, column: Column<'_>) -> Result<i64, Error> {
+        self.get(column)
+    }
+
+    pub(crate) fn bool(&self, column: Column<'_>) -> Result<bool, Error> {
+        self.get(column)
+    }
 
     /// Reads a text column as an id or another string wrapper.
-    pub(crate) fn id<T: From<String>>(&self, sql: Sql, column: usize) -> Result<T, Error> {
-        self.text(sql, column).map(T::from)
+    pub(crate) fn id<T: From<String>>(&self, column: Column<'_>) -> Result<T, Error> {
+        self.text(column).map(T::from)
+    }
+
+    /// Returns the error for a value of this row that cannot be parsed.
+    pub(crate) fn corrupt(&self, cause: impl std::error::Error + Send + Sync + 'static) -> Error {
+        Error::Corrupt { statement: self.statement, source: Box::new(cause) }
+    }
+
+    fn get<'r, T>(&'r self, column: Column<'_>) -> Result<T, Error>
+    where
+        T: Decode<'r, Postgres> + Type<Postgres> + Decode<'r, Sqlite> + Type<Sqlite>,
+    {
+        let value = match &self.values {
+            DriverRow::Pg(row) => row.try_get(column.name()),
+            DriverRow::Lite(row) => row.try_get(column.name()),
+        };
+        value.map_err(|error| self.corrupt(error))
     }
 }
 
@@ -158,7 +183,8 @@ pub(crate) async fn pg_rows<'e>(
     text: SqlStr,
     args: Vec<Arg>,
 ) -> Result<Vec<Row>, sqlx::Error> {
-    Ok(bound!(sql, text, args).fetch_all(on).await?.into_iter().map(Row::Pg).collect())
+    let rows = bound!(sql, text, args).fetch_all(on).await?;
+    Ok(rows.into_iter().map(|row| Row::of_pg(sql, row)).collect())
 }
 
 pub(crate) async fn lite_rows<'e>(
@@ -175,7 +201,8 @@ pub(crate) async fn lite_rows_of_text<'e>(
     text: SqlStr,
     args: Vec<Arg>,
 ) -> Result<Vec<Row>, sqlx::Error> {
-    Ok(bound!(sql, text, args).fetch_all(on).await?.into_iter().map(Row::Lite).collect())
+    let rows = bound!(sql, text, args).fetch_all(on).await?;
+    Ok(rows.into_iter().map(|row| Row::of_lite(sql, row)).collect())
 }
 
 pub(crate) async fn pg_exec<'e>(

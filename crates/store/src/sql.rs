@@ -26,8 +26,8 @@ impl Sql {
 
 /// Declares the statements of a file and their list `ALL`.
 macro_rules! statements {
-    ($($(#[$meta:meta])* $name:ident = $text:expr;)*) => {
-        $($(#[$meta])* const $name: crate::Sql =
+    ($($(#[$meta:meta])* $visibility:vis $name:ident = $text:expr;)*) => {
+        $($(#[$meta])* $visibility const $name: crate::Sql =
             crate::Sql::new(concat!(module_path!(), "::", stringify!($name)), $text);)*
         pub(crate) const ALL: &[crate::Sql] = &[$($name),*];
     };

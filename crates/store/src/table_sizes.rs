@@ -1,19 +1,20 @@
 //! Reads the sizes of the tables from the database's own estimates, without reading a table.
 
-use crate::{Db, DbFlavor, Error, ReadSource as _, Sql, backup, source::args};
+use crate::{Db, DbFlavor, Error, ReadSource as _, Sql, backup, columns::col, source::args};
 
 /// `reltuples` is -1 until a table was first analyzed or vacuumed.
 const OF_POSTGRES: Sql = Sql::new(
     "keyraft_store::table_sizes::OF_POSTGRES",
-    "SELECT CAST(c.relname AS TEXT), CAST(greatest(c.reltuples, 0) AS BIGINT), coalesce(pg_total_relation_size(c.oid), 0) \
+    "SELECT CAST(c.relname AS TEXT) AS table_name, CAST(greatest(c.reltuples, 0) AS BIGINT) AS row_count, \
+       coalesce(pg_total_relation_size(c.oid), 0) AS size_bytes \
        FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
       WHERE n.nspname = current_schema() AND c.relkind = 'r'",
 );
 /// The estimate is missing until a table has statistics.
 const OF_COCKROACH: Sql = Sql::new(
     "keyraft_store::table_sizes::OF_COCKROACH",
-    "SELECT CAST(table_name AS TEXT), CAST(coalesce(estimated_row_count, 0) AS BIGINT) FROM [SHOW TABLES] \
-      WHERE schema_name = current_schema()",
+    "SELECT CAST(table_name AS TEXT) AS table_name, CAST(coalesce(estimated_row_count, 0) AS BIGINT) AS row_count \
+      FROM [SHOW TABLES] WHERE schema_name = current_schema()",
 );
 
 /// The estimated size of a table.
@@ -40,11 +41,19 @@ pub async fn estimate(db: &Db) -> Result<Vec<TableSize>, Error> {
 
     let mut sizes = Vec::new();
     for row in db.rows(sql.uncached(), args![]).await? {
-        let name = row.text(sql, 0)?;
+        let name = row.text(col!([OF_POSTGRES, OF_COCKROACH].table_name))?;
         // The schema may hold the tables of other applications too.
         if backup::tables().iter().any(|table| table.name == name) {
-            let bytes = if flavor == DbFlavor::Postgres { Some(row.int(sql, 2)?) } else { None };
-            sizes.push(TableSize { name, rows: row.int(sql, 1)?, bytes });
+            let bytes = if flavor == DbFlavor::Postgres {
+                Some(row.int(col!(OF_POSTGRES.size_bytes))?)
+            } else {
+                None
+            };
+            sizes.push(TableSize {
+                name,
+                rows: row.int(col!([OF_POSTGRES, OF_COCKROACH].row_count))?,
+                bytes,
+            });
         }
     }
     Ok(sizes)

@@ -18,8 +18,9 @@ use crate::{
     Db, DbFlavor, Error, ReadSource, Sealer, Sql,
     change_set::{ChangeKind, ChangeSet},
     clock,
+    columns::Column,
     db::Pools,
-    deferred::{Deferred, Statement, Version, Write, WriteId},
+    deferred::{Deferred, Group, RETURNED_VERSION, Statement, Version, Write, WriteId},
     erased::BoxFuture,
     error::Failure,
     layout::Layout,
@@ -296,22 +297,27 @@ impl Tx {
     async fn send(&self, conn: &mut Conn, statement: Statement) -> Result<(), Error> {
         let Statement { sql, joined, args, groups } = statement;
         let failed = |error| self.failed(sql.name, error);
-        let rows = match conn {
+        let mut numbers = Vec::with_capacity(groups.len());
+        match conn {
             Conn::Pg(connection) => {
                 // The text consists of registered statements. Values are only in the arguments.
                 let text = AssertSqlSafe(joined.unwrap_or_default()).into_sql_str();
-                connection.rows_of_text(sql, text, args).await.map_err(failed)?
+                let rows = connection.rows_of_text(sql, text, args).await.map_err(failed)?;
+                for position in 0..groups.len() {
+                    let name = Group::column_name(position);
+                    numbers.push(rows.first().map_or(Ok(0), |row| row.int(Column::of_composed(&name)))?);
+                }
             }
+            // SQLite runs one write at a time, so there is one group.
             Conn::Lite(tx) if groups.iter().any(|group| group.returns_version) => {
-                source::lite_rows(&mut **tx, sql, args).await.map_err(failed)?
+                let rows = source::lite_rows(&mut **tx, sql, args).await.map_err(failed)?;
+                numbers.push(rows.first().map_or(Ok(0), |row| row.int(RETURNED_VERSION))?);
             }
             Conn::Lite(tx) => {
                 let count = source::lite_exec(&mut **tx, sql, args).await.map_err(failed)?;
-                return lock(&self.0.deferred).settle(&groups, &[count.cast_signed()]);
+                numbers.push(count.cast_signed());
             }
-        };
-        let number = |column| rows.first().map_or(Ok(0), |row| row.int(sql, column));
-        let numbers = (0..groups.len()).map(number).collect::<Result<Vec<_>, _>>()?;
+        }
         lock(&self.0.deferred).settle(&groups, &numbers)
     }
 

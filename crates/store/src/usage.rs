@@ -4,17 +4,18 @@ use std::collections::BTreeMap;
 
 use keyraft_model::{RealmId, UnixMs};
 
-use crate::{Db, Error, ReadSource, Tx, revisions, source::args, sql::statements};
+use crate::{Db, Error, ReadSource, Tx, columns::col, revisions, source::args, sql::statements};
 
 statements! {
     PUT = "INSERT INTO usage_day (realm_id, id, at_ms, sign_ins, failures) \
            SELECT id, CAST($2 AS TEXT), CAST($3 AS BIGINT), CAST($4 AS BIGINT), CAST($5 AS BIGINT) FROM realm WHERE id = $1 \
            ON CONFLICT (realm_id, id) DO UPDATE SET sign_ins = excluded.sign_ins, failures = excluded.failures";
-    DAYS = "SELECT at_ms, CAST(sum(sign_ins) AS BIGINT), CAST(sum(failures) AS BIGINT) FROM usage_day \
-            WHERE realm_id = $1 AND at_ms >= $2 GROUP BY at_ms ORDER BY at_ms";
+    DAYS = "SELECT at_ms, CAST(sum(sign_ins) AS BIGINT) AS sign_ins, CAST(sum(failures) AS BIGINT) AS failures \
+            FROM usage_day WHERE realm_id = $1 AND at_ms >= $2 GROUP BY at_ms ORDER BY at_ms";
     /// Reads the rows of `sessions::sign_ins`. `0` is the character after the slash.
-    ACTIVE_USERS = "SELECT ver - ver % 86400000, count(*) FROM server_state WHERE doc = $1 AND ver >= $2 \
-                    AND name >= ('sign-in/' || $1 || '/') AND name < ('sign-in/' || $1 || '0') GROUP BY 1";
+    ACTIVE_USERS = "SELECT ver - ver % 86400000 AS day_ms, count(*) AS total \
+                    FROM server_state WHERE doc = $1 AND ver >= $2 AND name >= ('sign-in/' || $1 || '/') \
+                    AND name < ('sign-in/' || $1 || '0') GROUP BY 1";
     DELETE_BEFORE = "DELETE FROM usage_day WHERE (realm_id, id) IN (SELECT realm_id, id FROM usage_day \
                      WHERE at_ms >= $1 AND at_ms < $2 ORDER BY at_ms LIMIT $3) RETURNING at_ms";
 }
@@ -41,9 +42,9 @@ pub async fn days(on: &impl ReadSource, realm: &RealmId, from: UnixMs) -> Result
     rows.iter()
         .map(|row| {
             Ok(DailyTotal {
-                day: UnixMs(row.int(DAYS, 0)?),
-                sign_ins: row.int(DAYS, 1)?,
-                failures: row.int(DAYS, 2)?,
+                day: UnixMs(row.int(col!(DAYS.at_ms))?),
+                sign_ins: row.int(col!(DAYS.sign_ins))?,
+                failures: row.int(col!(DAYS.failures))?,
             })
         })
         .collect()
@@ -56,10 +57,12 @@ pub async fn active_users(
     from: UnixMs,
 ) -> Result<BTreeMap<UnixMs, i64>, Error> {
     let rows = on.rows(ACTIVE_USERS, args![realm.as_str(), from.0]).await?;
-    rows.iter().map(|row| Ok((UnixMs(row.int(ACTIVE_USERS, 0)?), row.int(ACTIVE_USERS, 1)?))).collect()
+    rows.iter()
+        .map(|row| Ok((UnixMs(row.int(col!(ACTIVE_USERS.day_ms))?), row.int(col!(ACTIVE_USERS.total))?)))
+        .collect()
 }
 
 /// Deletes the totals of all realms for the days that begin before `before`, and returns the number of rows.
 pub async fn delete_before(db: &Db, before: UnixMs) -> Result<u64, Error> {
-    revisions::delete_by_age(db, DELETE_BEFORE, before).await
+    revisions::delete_by_age(db, DELETE_BEFORE, col!(DELETE_BEFORE.at_ms), before).await
 }

@@ -6,7 +6,8 @@ use keyraft_model::{RealmId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Db, Error, ReadSource, Sql, Tx,
+    Db, Error, ReadSource, Tx,
+    columns::{AnyOf, col},
     source::{Row, args},
     sql::statements,
 };
@@ -37,6 +38,12 @@ statements! {
     CANCEL = "UPDATE user_job SET state = 'cancelled', due_ms = $3 WHERE realm_id = $1 AND id = $2 AND state = 'running'";
     DELETE = "DELETE FROM user_job WHERE realm_id = $1 AND id = $2";
 }
+
+/// The statements that return jobs.
+const JOBS: AnyOf = AnyOf(&[FIND, NEWEST]);
+
+/// The statements that return keys of jobs.
+const KEYS: AnyOf = AnyOf(&[OLDER_FILES, CLAIMABLE, EXPIRED]);
 
 const TABLE: &str = "user_job";
 
@@ -115,21 +122,26 @@ pub struct UserJobLease {
     pub holder: String,
 }
 
-fn from_row(on: &impl ReadSource, realm: &RealmId, sql: Sql, row: &Row) -> Result<UserJobRecord, Error> {
-    let key = UserJobKey { realm: realm.clone(), id: row.text(sql, 0)? };
+fn from_row(on: &impl ReadSource, realm: &RealmId, row: &Row) -> Result<UserJobRecord, Error> {
+    let key = UserJobKey { realm: realm.clone(), id: row.text(col!(JOBS.id))? };
     Ok(UserJobRecord {
-        state: JobState::from_name(&row.text(sql, 1)?),
-        author: row.text(sql, 2)?,
-        time: UnixMs(row.int(sql, 3)?),
-        due: UnixMs(row.int(sql, 4)?),
-        doc: on.sealer().open(TABLE, &key.to_string(), "doc", &row.text(sql, 5)?).map_err(Error::Seal)?,
-        progress: row.text(sql, 6)?,
+        state: JobState::from_name(&row.text(col!(JOBS.state))?),
+        author: row.text(col!(JOBS.author_id))?,
+        time: UnixMs(row.int(col!(JOBS.at_ms))?),
+        due: UnixMs(row.int(col!(JOBS.due_ms))?),
+        doc: on
+            .sealer()
+            .open(TABLE, &key.to_string(), "doc", &row.text(col!(JOBS.doc))?)
+            .map_err(Error::Seal)?,
+        progress: row.text(col!(JOBS.progress))?,
         key,
     })
 }
 
-fn keys(sql: Sql, rows: &[Row]) -> Result<Vec<UserJobKey>, Error> {
-    rows.iter().map(|row| Ok(UserJobKey { realm: row.id(sql, 0)?, id: row.text(sql, 1)? })).collect()
+fn keys(rows: &[Row]) -> Result<Vec<UserJobKey>, Error> {
+    rows.iter()
+        .map(|row| Ok(UserJobKey { realm: row.id(col!(KEYS.realm_id))?, id: row.text(col!(KEYS.id))? }))
+        .collect()
 }
 
 /// Inserts or replaces a record, without a holder.
@@ -149,7 +161,7 @@ pub async fn find(
     now: UnixMs,
 ) -> Result<Option<UserJobRecord>, Error> {
     let row = on.row(FIND, args![key.realm.as_str(), &key.id, now.0]).await?;
-    row.map(|row| from_row(on, &key.realm, FIND, &row)).transpose()
+    row.map(|row| from_row(on, &key.realm, &row)).transpose()
 }
 
 /// Returns a page of the jobs of a realm or of one author that have not expired, newest first.
@@ -162,7 +174,7 @@ pub async fn newest(
     max: i64,
 ) -> Result<Vec<UserJobRecord>, Error> {
     let args = args![realm.as_str(), author.is_none(), author.unwrap_or_default(), now.0, max, first];
-    on.rows(NEWEST, args).await?.iter().map(|row| from_row(on, realm, NEWEST, row)).collect()
+    on.rows(NEWEST, args).await?.iter().map(|row| from_row(on, realm, row)).collect()
 }
 
 /// Returns an author's files, except for the newest `keep`.
@@ -172,18 +184,18 @@ pub async fn older_files(
     author: &str,
     keep: i64,
 ) -> Result<Vec<UserJobKey>, Error> {
-    keys(OLDER_FILES, &on.rows(OLDER_FILES, args![realm.as_str(), author, keep]).await?)
+    keys(&on.rows(OLDER_FILES, args![realm.as_str(), author, keep]).await?)
 }
 
 /// Returns the author of each of a realm's running jobs, for at most 100 jobs.
 pub async fn running_authors(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<String>, Error> {
     let rows = on.rows(RUNNING_AUTHORS, args![realm.as_str()]).await?;
-    rows.iter().map(|row| row.text(RUNNING_AUTHORS, 0)).collect()
+    rows.iter().map(|row| row.text(col!(RUNNING_AUTHORS.author_id))).collect()
 }
 
 /// Returns the running jobs that have been without a holder for the longest time.
 pub async fn claimable(on: &impl ReadSource, now: UnixMs) -> Result<Vec<UserJobKey>, Error> {
-    keys(CLAIMABLE, &on.rows(CLAIMABLE, args![now.0]).await?)
+    keys(&on.rows(CLAIMABLE, args![now.0]).await?)
 }
 
 /// Acquires a lease, unless the job has a holder or has ended. Returns the number of claims since the last result, and
@@ -196,7 +208,7 @@ pub async fn claim(
 ) -> Result<Option<(i64, String)>, Error> {
     let UserJobLease { key, holder } = lease;
     let row = tx.row(CLAIM, args![key.realm.as_str(), &key.id, holder, until.0, now.0]).await?;
-    row.map(|row| Ok((row.int(CLAIM, 0)?, row.text(CLAIM, 1)?))).transpose()
+    row.map(|row| Ok((row.int(col!(CLAIM.claims))?, row.text(col!(CLAIM.progress))?))).transpose()
 }
 
 /// Extends a lease, and returns whether it is still held.
@@ -220,7 +232,7 @@ pub async fn advance(
         return Ok(false);
     };
     rows::put_results(tx, key, results).await?;
-    Ok(row.text(ADVANCE, 0)? == JobState::Running.as_str())
+    Ok(row.text(col!(ADVANCE.state))? == JobState::Running.as_str())
 }
 
 /// Gives up a lease and leaves the job in `state` until `due`. Returns `false` if the lease is lost or the job cancelled.
@@ -251,7 +263,7 @@ pub async fn delete(db: &Db, key: &UserJobKey) -> Result<(), Error> {
 /// Deletes the expired records of all realms.
 pub async fn prune(db: &Db, now: UnixMs) -> Result<(), Error> {
     loop {
-        let expired = keys(EXPIRED, &db.rows(EXPIRED, args![now.0]).await?)?;
+        let expired = keys(&db.rows(EXPIRED, args![now.0]).await?)?;
         if expired.is_empty() {
             return Ok(());
         }

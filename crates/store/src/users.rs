@@ -12,6 +12,7 @@ use keyraft_model::{
 use crate::{
     Error, ReadSource, Tx, Versioned, bulk,
     changes::ChangeKind,
+    columns::{AnyOf, col},
     doc,
     resource_servers::cleanups::{self, DeletedEntity},
     source::{Arg, Row, args},
@@ -54,7 +55,7 @@ statements! {
               first_key = $8, last_key = $9, service_client_id = $10, created_ms = $11, enabled = $12, \
               email_verified = $13, doc = $14, ver = ver + 1 \
                WHERE realm_id = $1 AND id = $2 AND ver = $15 RETURNING ver";
-    DELETE = "DELETE FROM usr WHERE realm_id = $1 AND id = $2 \
+    pub(crate) DELETE = "DELETE FROM usr WHERE realm_id = $1 AND id = $2 \
               RETURNING username, email_key, first_key, last_key, service_client_id, ver";
     INSERT_ATTRIBUTE = "INSERT INTO usr_attr (realm_id, usr_id, name, pos, value_key, value_lc) \
                         VALUES ($1, $2, $3, $4, $5, $6)";
@@ -62,7 +63,8 @@ statements! {
     COUNT_UP = "INSERT INTO usr_count (realm_id, bucket, n) VALUES ($1, $2, $3) \
                 ON CONFLICT (realm_id, bucket) DO UPDATE SET n = usr_count.n + excluded.n";
     GROUPS = "SELECT grp_id FROM usr_grp WHERE realm_id = $1 AND usr_id = $2 ORDER BY grp_id";
-    FIND_RECORD = "SELECT doc, ver, 'user', id FROM usr WHERE realm_id = $1 AND id = $2 \
+    pub(crate) FIND_RECORD = "SELECT doc AS content, ver AS number, 'user' AS part, id \
+        FROM usr WHERE realm_id = $1 AND id = $2 \
         UNION ALL SELECT role_id, 0, 'role', role_id FROM usr_role WHERE realm_id = $1 AND usr_id = $2 \
         UNION ALL SELECT grp_id, 0, 'group', grp_id FROM usr_grp WHERE realm_id = $1 AND usr_id = $2 \
         UNION ALL SELECT role_id, until_ms, 'role-end', role_id FROM usr_role_end WHERE realm_id = $1 AND usr_id = $2 \
@@ -75,6 +77,9 @@ statements! {
                   ON CONFLICT (realm_id, usr_id, grp_id) DO NOTHING";
     LEAVE_GROUP = "DELETE FROM usr_grp WHERE realm_id = $1 AND usr_id = $2 AND grp_id = $3";
 }
+
+/// The statements that return users.
+const USERS: AnyOf = AnyOf(&[FIND, FIND_BY_USERNAME, FIND_BY_EMAIL, FIND_SERVICE, AFTER]);
 
 /// The name of an attribute row that marks the users who have an external name. No user has such an attribute.
 const EXTERNAL: &str = "kc.external";
@@ -149,19 +154,21 @@ pub async fn load(
     realm: &RealmId,
     id: &UserId,
 ) -> Result<Option<Versioned<UserRecord>>, Error> {
-    let sql = FIND_RECORD;
     let mut record = UserRecord::default();
     let mut ver = None;
     let credentials = record.credentials.insert(Vec::new());
-    for row in on.rows(sql, args![realm.as_str(), id.as_str()]).await? {
-        match row.text(sql, 2)?.as_str() {
-            "user" => (record.user, ver) = (doc::read(sql, &row, 0)?, Some(row.int(sql, 1)?)),
-            "role" => record.roles.push(row.id(sql, 0)?),
-            "group" => record.groups.push(row.id(sql, 0)?),
-            "role-end" | "group-end" => record.grant_ends.push(end_dates::from_row(sql, &row)?),
-            "agent" => record.agent_access.push(doc::read(sql, &row, 0)?),
-            "consent" => record.consents.push(doc::read(sql, &row, 0)?),
-            _ => credentials.push(doc::read(sql, &row, 0)?),
+    for row in on.rows(FIND_RECORD, args![realm.as_str(), id.as_str()]).await? {
+        match row.text(col!(FIND_RECORD.part))?.as_str() {
+            "user" => {
+                record.user = doc::read(&row, col!(FIND_RECORD.content))?;
+                ver = Some(row.int(col!(FIND_RECORD.number))?);
+            }
+            "role" => record.roles.push(row.id(col!(FIND_RECORD.content))?),
+            "group" => record.groups.push(row.id(col!(FIND_RECORD.content))?),
+            "role-end" | "group-end" => record.grant_ends.push(end_dates::from_row(&row)?),
+            "agent" => record.agent_access.push(doc::read(&row, col!(FIND_RECORD.content))?),
+            "consent" => record.consents.push(doc::read(&row, col!(FIND_RECORD.content))?),
+            _ => credentials.push(doc::read(&row, col!(FIND_RECORD.content))?),
         }
     }
     Ok(ver.map(|ver| Versioned { value: record, ver }))
@@ -236,7 +243,7 @@ pub async fn list_by_email(
     }
     let email = text::lower(email);
     let rows = on.rows(FIND_BY_EMAIL, args![realm.as_str(), search::key(&email), email, max]).await?;
-    rows.iter().map(|row| from_row(FIND_BY_EMAIL, row)).collect()
+    rows.iter().map(from_row).collect()
 }
 
 /// Finds the service account of a client.
@@ -257,7 +264,7 @@ pub async fn list_after(
     limit: i64,
 ) -> Result<Vec<Versioned<User>>, Error> {
     let rows = on.rows(AFTER, args![realm.as_str(), username, limit]).await?;
-    rows.iter().map(|row| from_row(AFTER, row)).collect()
+    rows.iter().map(from_row).collect()
 }
 
 /// Inserts a user, with the username and email address in lower case, and returns the version.
@@ -343,9 +350,9 @@ pub async fn delete_unchanged(tx: &Tx, realm: &RealmId, stored: &Versioned<User>
 /// Returns the last version of the deleted user.
 async fn delete_rows(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<Option<i64>, Error> {
     let Some(row) = tx.row(DELETE, args![realm.as_str(), id.as_str()]).await? else { return Ok(None) };
-    let ver = row.int(DELETE, 5)?;
+    let ver = row.int(col!(DELETE.ver))?;
     cleanups::record(tx, realm, &DeletedEntity::User(id.clone())).await?;
-    if let Some(names) = Names::of_row(DELETE, &row)? {
+    if let Some(names) = Names::of_row(&row)? {
         name_changes::record(tx, realm, [names]).await?;
         count_up(tx, realm, -1).await?;
     }
@@ -360,7 +367,7 @@ async fn delete_rows(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<Option<i64
 /// Returns the groups of which a user is a direct member.
 pub async fn groups(on: &impl ReadSource, realm: &RealmId, id: &UserId) -> Result<Vec<GroupId>, Error> {
     let rows = on.rows(GROUPS, args![realm.as_str(), id.as_str()]).await?;
-    rows.iter().map(|row| row.id(GROUPS, 0)).collect()
+    rows.iter().map(|row| row.id(col!(GROUPS.grp_id))).collect()
 }
 
 /// Makes a user a member of a group.
@@ -398,11 +405,11 @@ pub(crate) fn touch(tx: &Tx, realm: &RealmId, id: &UserId) {
 }
 
 async fn one(on: &impl ReadSource, sql: Sql, args: Vec<Arg>) -> Result<Option<Versioned<User>>, Error> {
-    on.row(sql, args).await?.map(|row| from_row(sql, &row)).transpose()
+    on.row(sql, args).await?.map(|row| from_row(&row)).transpose()
 }
 
-pub(crate) fn from_row(sql: Sql, row: &Row) -> Result<Versioned<User>, Error> {
-    Ok(Versioned { value: doc::read(sql, row, 0)?, ver: row.int(sql, 1)? })
+fn from_row(row: &Row) -> Result<Versioned<User>, Error> {
+    Ok(Versioned { value: doc::read(row, col!(USERS.doc))?, ver: row.int(col!(USERS.ver))? })
 }
 
 fn folded(user: &User) -> User {

@@ -6,8 +6,11 @@ use keyraft_model::{RealmId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Db, Error, ReadSource, Sql, Tx, bulk, doc,
+    Db, Error, ReadSource, Sql, Tx, bulk,
+    columns::{AnyOf, col},
+    doc,
     due::{self, first_due},
+    provisioning,
     source::{Row, args},
     sql::statements,
 };
@@ -25,15 +28,15 @@ statements! {
             WHERE realm_id = $1 AND endpoint_id = $2 AND id = $3";
     DUE = "SELECT id, kind, state, at_ms, due_ms, doc, payload FROM webhook_message \
            WHERE realm_id = $1 AND endpoint_id = $2 AND due_ms >= $3 AND due_ms <= $4 ORDER BY due_ms, id LIMIT $5";
-    NEWEST = "SELECT id, kind, state, at_ms, due_ms, doc, '' FROM webhook_message \
+    NEWEST = "SELECT id, kind, state, at_ms, due_ms, doc, '' AS payload FROM webhook_message \
               WHERE realm_id = $1 AND endpoint_id = $2 AND state = $3 ORDER BY at_ms DESC, id DESC LIMIT $4";
-    COUNT = "SELECT count(*) FROM (SELECT id FROM webhook_message \
+    COUNT = "SELECT count(*) AS total FROM (SELECT id FROM webhook_message \
              WHERE realm_id = $1 AND endpoint_id = $2 AND state = $3 LIMIT $4) AS page";
     UPDATE = "UPDATE webhook_message SET state = $5, due_ms = $6, doc = $7 \
               WHERE realm_id = $1 AND endpoint_id = $2 AND id = $3 AND due_ms = $4 AND at_ms = $8";
     DELETE = "DELETE FROM webhook_message WHERE realm_id = $1 AND endpoint_id = $2 AND id = $3 AND at_ms = $4";
-    ENDPOINTS = "SELECT realm_id, id FROM component WHERE kind IN ($1, $2)";
-    QUEUES_DUE = first_due!("webhook_message", "endpoint_id");
+    ENDPOINTS = "SELECT realm_id, id AS endpoint_id FROM component WHERE kind IN ($1, $2)";
+    pub(crate) QUEUES_DUE = first_due!("webhook_message", "endpoint_id");
     /// `~` sorts after every id, so this steps over a queue without reading it.
     NEXT_QUEUE = "SELECT realm_id, endpoint_id FROM webhook_message WHERE (realm_id, endpoint_id, id) > ($1, $2, '~') \
                   ORDER BY realm_id, endpoint_id, id LIMIT 1";
@@ -46,6 +49,12 @@ statements! {
                       (SELECT realm_id, endpoint_id, id FROM webhook_message WHERE realm_id = $1 AND endpoint_id = $2 \
                        AND state = 'failed' ORDER BY at_ms, id LIMIT $4)";
 }
+
+/// The statements that return messages.
+const MESSAGES: AnyOf = AnyOf(&[FIND, DUE, NEWEST]);
+
+/// The statements that return queues.
+const QUEUES: AnyOf = AnyOf(&[ENDPOINTS, NEXT_QUEUE, provisioning::TARGETS, provisioning::NEXT_TARGET]);
 
 /// The number of rows that one statement deletes.
 const BATCH: u16 = 500;
@@ -148,21 +157,21 @@ fn due_ms(due: Option<UnixMs>) -> i64 {
     due.map_or(NEVER, |due| due.0)
 }
 
-fn from_row(queue: &WebhookQueue, sql: Sql, row: &Row) -> Result<WebhookMessage, Error> {
+fn from_row(queue: &WebhookQueue, row: &Row) -> Result<WebhookMessage, Error> {
     Ok(WebhookMessage {
         queue: queue.clone(),
-        id: row.text(sql, 0)?,
-        kind: row.text(sql, 1)?,
-        state: MessageState::from_name(&row.text(sql, 2)?).unwrap_or(MessageState::Failed),
-        time: UnixMs(row.int(sql, 3)?),
-        due: Some(UnixMs(row.int(sql, 4)?)).filter(|due| due.0 != NEVER),
-        progress: doc::read(sql, row, 5)?,
-        payload: row.text(sql, 6)?,
+        id: row.text(col!(MESSAGES.id))?,
+        kind: row.text(col!(MESSAGES.kind))?,
+        state: MessageState::from_name(&row.text(col!(MESSAGES.state))?).unwrap_or(MessageState::Failed),
+        time: UnixMs(row.int(col!(MESSAGES.at_ms))?),
+        due: Some(UnixMs(row.int(col!(MESSAGES.due_ms))?)).filter(|due| due.0 != NEVER),
+        progress: doc::read(row, col!(MESSAGES.doc))?,
+        payload: row.text(col!(MESSAGES.payload))?,
     })
 }
 
-pub(crate) fn queue_from_row(sql: Sql, row: &Row) -> Result<WebhookQueue, Error> {
-    Ok(WebhookQueue { realm: row.id(sql, 0)?, endpoint: row.text(sql, 1)? })
+pub(crate) fn queue_from_row(row: &Row) -> Result<WebhookQueue, Error> {
+    Ok(WebhookQueue { realm: row.id(col!(QUEUES.realm_id))?, endpoint: row.text(col!(QUEUES.endpoint_id))? })
 }
 
 /// Inserts messages in the transaction of their events, skipping those that already exist.
@@ -200,7 +209,7 @@ pub async fn find(
     id: &str,
 ) -> Result<Option<WebhookMessage>, Error> {
     let row = on.row(FIND, args![queue.realm.as_str(), &queue.endpoint, id]).await?;
-    row.map(|row| from_row(queue, FIND, &row)).transpose()
+    row.map(|row| from_row(queue, &row)).transpose()
 }
 
 /// Returns the first messages that became due in a period, which includes both ends.
@@ -212,7 +221,7 @@ pub async fn due(
 ) -> Result<Vec<WebhookMessage>, Error> {
     let args = args![queue.realm.as_str(), &queue.endpoint, from.0, to.0, limit];
     let rows = on.rows(DUE.uncached(), args).await?;
-    rows.iter().map(|row| from_row(queue, DUE, row)).collect()
+    rows.iter().map(|row| from_row(queue, row)).collect()
 }
 
 /// Returns the newest messages in a state, without their payloads.
@@ -224,7 +233,7 @@ pub async fn newest(
 ) -> Result<Vec<WebhookMessage>, Error> {
     let args = args![queue.realm.as_str(), &queue.endpoint, state.as_str(), limit];
     let rows = on.rows(NEWEST.uncached(), args).await?;
-    rows.iter().map(|row| from_row(queue, NEWEST, row)).collect()
+    rows.iter().map(|row| from_row(queue, row)).collect()
 }
 
 /// Counts the messages in a state, up to `limit`.
@@ -236,7 +245,7 @@ pub async fn count(
 ) -> Result<i64, Error> {
     let args = args![queue.realm.as_str(), &queue.endpoint, state.as_str(), limit];
     let row = on.row(COUNT.uncached(), args).await?;
-    row.map_or(Ok(0), |row| row.int(COUNT, 0))
+    row.map_or(Ok(0), |row| row.int(col!(COUNT.total)))
 }
 
 /// Stores a message's state, next attempt and progress.
@@ -271,7 +280,7 @@ pub async fn requeue_failed(tx: &Tx, queue: &WebhookQueue, now: UnixMs, limit: i
 /// Returns the queues whose endpoints are components of the types `kinds`.
 pub async fn queues_of(on: &impl ReadSource, kinds: [&str; 2]) -> Result<Vec<WebhookQueue>, Error> {
     let rows = on.rows(ENDPOINTS, args![kinds[0], kinds[1]]).await?;
-    rows.iter().map(|row| queue_from_row(ENDPOINTS, row)).collect()
+    rows.iter().map(queue_from_row).collect()
 }
 
 /// Returns those of `queues` in which a message became due in a period, each with the first such time.
@@ -288,7 +297,7 @@ pub async fn queues_due(
 /// Returns the next queue that has a message, whether or not its endpoint exists. The default precedes all queues.
 pub async fn next_queue(on: &impl ReadSource, after: &WebhookQueue) -> Result<Option<WebhookQueue>, Error> {
     let row = on.row(NEXT_QUEUE.uncached(), args![after.realm.as_str(), &after.endpoint]).await?;
-    row.map(|row| queue_from_row(NEXT_QUEUE, &row)).transpose()
+    row.map(|row| queue_from_row(&row)).transpose()
 }
 
 /// Deletes the messages in a state that are older than `before` or not among the newest `keep`, and returns their
@@ -308,7 +317,7 @@ pub async fn trim(
     let state = state.as_str();
     let mut last = (before.0, String::new());
     if let Some(row) = db.row(NTH_NEWEST.uncached(), args![realm, endpoint, state, keep]).await? {
-        last = last.max((row.int(NTH_NEWEST, 0)?, row.text(NTH_NEWEST, 1)?));
+        last = last.max((row.int(col!(NTH_NEWEST.at_ms))?, row.text(col!(NTH_NEWEST.id))?));
     }
     let mut deleted = 0;
     loop {

@@ -11,6 +11,7 @@ use keyraft_model::{ComponentId, RealmId, UnixMs};
 use crate::{
     Db, Error, ReadSource, Tx,
     changes::ChangeKind,
+    columns::col,
     due::{self, first_due},
     source::args,
     sql::statements,
@@ -21,10 +22,11 @@ statements! {
            VALUES ($1, $2, $3, 0, $4, '', 0) ON CONFLICT (realm_id, id) DO UPDATE SET \
            approval = excluded.approval, resume_ms = 0, search_ms = CASE WHEN workflow.approval <> '' \
             AND workflow.search_ms < excluded.search_ms THEN workflow.search_ms ELSE excluded.search_ms END";
-    LIST = "SELECT w.id, w.approval, w.search_ms, w.search_after, w.search_found, COALESCE(r.ver, 0), w.resume_ms \
+    LIST = "SELECT w.id, w.approval, w.search_ms, w.search_after, w.search_found, COALESCE(r.ver, 0) AS realm_ver, \
+            w.resume_ms \
             FROM workflow w LEFT JOIN realm r ON r.id = w.realm_id WHERE w.realm_id = $1 ORDER BY w.id";
     SCHEDULES = "SELECT realm_id, id, resume_ms, search_ms FROM workflow";
-    RUNS_DUE = first_due!("workflow_run", "workflow_id");
+    pub(crate) RUNS_DUE = first_due!("workflow_run", "workflow_id");
     /// It steps over the events of a realm without reading them.
     NEXT_WITH_EVENTS = "SELECT realm_id FROM workflow_event WHERE realm_id > $1 ORDER BY realm_id LIMIT 1";
     REALMS = "SELECT DISTINCT realm_id FROM workflow ORDER BY realm_id";
@@ -113,18 +115,18 @@ pub async fn purge(tx: &Tx, realm: &RealmId, state: &WorkflowState) -> Result<()
 pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<WorkflowState>, Error> {
     let mut states = Vec::new();
     for row in on.rows(LIST, args![realm.as_str()]).await? {
-        let id = row.text(LIST, 0)?;
-        let sealed = row.text(LIST, 1)?;
+        let id = row.text(col!(LIST.id))?;
+        let sealed = row.text(col!(LIST.approval))?;
         states.push(WorkflowState {
             approval: on.sealer().open(TABLE, &format!("{realm}/{id}"), "approval", &sealed).ok(),
             id: id.into(),
             search: ScheduledSearch {
-                at: UnixMs(row.int(LIST, 2)?),
-                after: row.text(LIST, 3)?,
-                found: row.int(LIST, 4)?,
+                at: UnixMs(row.int(col!(LIST.search_ms))?),
+                after: row.text(col!(LIST.search_after))?,
+                found: row.int(col!(LIST.search_found))?,
             },
-            realm_ver: row.int(LIST, 5)?,
-            paused_until: UnixMs(row.int(LIST, 6)?),
+            realm_ver: row.int(col!(LIST.realm_ver))?,
+            paused_until: UnixMs(row.int(col!(LIST.resume_ms))?),
             sealed,
         });
     }
@@ -133,7 +135,7 @@ pub async fn list(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<WorkflowS
 
 /// Returns the realms that have workflows.
 pub async fn realms(db: &Db) -> Result<Vec<RealmId>, Error> {
-    db.rows(REALMS, args![]).await?.iter().map(|row| row.id(REALMS, 0)).collect()
+    db.rows(REALMS, args![]).await?.iter().map(|row| row.id(col!(REALMS.realm_id))).collect()
 }
 
 /// The times from which a workflow needs attention.
@@ -150,10 +152,10 @@ pub async fn schedules(db: &Db) -> Result<Vec<WorkflowSchedule>, Error> {
     let mut schedules = Vec::new();
     for row in db.rows(SCHEDULES, args![]).await? {
         schedules.push(WorkflowSchedule {
-            realm: row.text(SCHEDULES, 0)?,
-            workflow: row.text(SCHEDULES, 1)?,
-            paused_until: UnixMs(row.int(SCHEDULES, 2)?),
-            search_at: UnixMs(row.int(SCHEDULES, 3)?),
+            realm: row.text(col!(SCHEDULES.realm_id))?,
+            workflow: row.text(col!(SCHEDULES.id))?,
+            paused_until: UnixMs(row.int(col!(SCHEDULES.resume_ms))?),
+            search_at: UnixMs(row.int(col!(SCHEDULES.search_ms))?),
         });
     }
     Ok(schedules)
@@ -181,7 +183,7 @@ pub async fn busy_realms(
     while realms.last().is_some_and(|last| after < *last)
         && let Some(row) = db.row(NEXT_WITH_EVENTS, args![&after]).await?
     {
-        after = row.text(NEXT_WITH_EVENTS, 0)?;
+        after = row.text(col!(NEXT_WITH_EVENTS.realm_id))?;
         busy.extend(realms.get(&after).map(|realm| RealmId::from(realm.as_str())));
     }
     let due = due::find(db, RUNS_DUE, &active, [UnixMs(i64::MIN), now]).await?;

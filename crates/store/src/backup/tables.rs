@@ -6,13 +6,17 @@ use serde_json::Value;
 
 use super::RowValues;
 use crate::{
-    Error, Sql,
+    Error, Sql, columns,
     migrate::{self, MigrationStep},
     source::{Arg, Row},
 };
 
 /// The maximum number of rows in a page.
 const PAGE_ROWS: usize = 2_000;
+/// The column of [`Table::count`].
+pub(super) const TOTAL: columns::Column<'static> = columns::Column::of_composed("total");
+/// The column of [`PageReads::sizes`].
+pub(super) const SIZE: columns::Column<'static> = columns::Column::of_composed("size_bytes");
 
 /// A table that a migration creates.
 #[derive(Debug)]
@@ -100,7 +104,8 @@ impl Table {
             |label: &str, text: String| Sql::new(format!("backup::{name}::{label}").leak(), text.leak());
         let reads = |label: &str, condition: &str, limit: usize| {
             let from = format!("FROM {name}{condition} ORDER BY {key} LIMIT");
-            let sizes = format!("SELECT CAST({} AS BIGINT) {from} {PAGE_ROWS}", size.join(" + "));
+            let sizes =
+                format!("SELECT CAST({} AS BIGINT) AS size_bytes {from} {PAGE_ROWS}", size.join(" + "));
             PageReads {
                 sizes: sql(&format!("{label}_SIZES"), sizes),
                 rows: sql(&format!("{label}_ROWS"), format!("SELECT {names} {from} ${limit}")),
@@ -111,7 +116,7 @@ impl Table {
         Some(Self {
             name: name.to_owned(),
             step: step.id.clone(),
-            count: sql("COUNT", format!("SELECT count(*) FROM {name}")),
+            count: sql("COUNT", format!("SELECT count(*) AS total FROM {name}")),
             first_page: reads("FIRST", "", 1),
             next_page: reads("NEXT", &after, positions.len() + 1),
             // Nodes that keep running write their sessions during a restore, and theirs are newer.
@@ -125,13 +130,8 @@ impl Table {
         })
     }
 
-    pub(super) fn values_of(&self, sql: Sql, row: &Row) -> Result<RowValues, Error> {
-        let value = |(position, column): (usize, &Column)| match column.kind {
-            ColumnType::Text => row.text(sql, position).map(Value::from),
-            ColumnType::Int => row.int(sql, position).map(Value::from),
-            ColumnType::Bool => row.bool(sql, position).map(Value::from),
-        };
-        self.columns.iter().enumerate().map(value).collect()
+    pub(super) fn values_of(&self, row: &Row) -> Result<RowValues, Error> {
+        self.columns.iter().map(|column| column.value_in(row)).collect()
     }
 
     pub(super) fn key_of(&self, row: &RowValues) -> Result<Vec<Arg>, Error> {
@@ -149,6 +149,15 @@ impl Table {
 }
 
 impl Column {
+    fn value_in(&self, row: &Row) -> Result<Value, Error> {
+        let column = columns::Column::of_composed(&self.name);
+        match self.kind {
+            ColumnType::Text => row.text(column).map(Value::from),
+            ColumnType::Int => row.int(column).map(Value::from),
+            ColumnType::Bool => row.bool(column).map(Value::from),
+        }
+    }
+
     fn parse(definition: &str) -> Option<Self> {
         let mut words = definition.split_whitespace();
         let name = words.next()?.to_owned();

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Db, Error, ReadSource, RolesOf, Tx, UserRecord,
     changes::ChangeKind,
+    columns::col,
     doc, revisions, role_lists,
     source::args,
     sql::statements,
@@ -29,7 +30,7 @@ statements! {
     DELETE = "DELETE FROM deleted_client WHERE realm_id = $1 AND id = $2";
     DELETE_BEFORE = "DELETE FROM deleted_client WHERE (realm_id, id) IN (SELECT realm_id, id FROM deleted_client \
                      WHERE at_ms >= $1 AND at_ms < $2 ORDER BY at_ms LIMIT $3) RETURNING at_ms";
-    USERS_OF_ROLE = "SELECT r.usr_id, COALESCE(e.until_ms, -1) FROM usr_role r LEFT JOIN usr_role_end e \
+    USERS_OF_ROLE = "SELECT r.usr_id, COALESCE(e.until_ms, -1) AS until_ms FROM usr_role r LEFT JOIN usr_role_end e \
                      ON e.realm_id = r.realm_id AND e.usr_id = r.usr_id AND e.role_id = r.role_id \
                      WHERE r.realm_id = $1 AND r.role_id = $2 LIMIT $3";
     CLIENTS_OF_ROLE = "SELECT client_id FROM client_role WHERE realm_id = $1 AND role_id = $2";
@@ -121,7 +122,7 @@ pub async fn find(
     since: UnixMs,
 ) -> Result<Option<DeletedClient>, Error> {
     let row = on.row(FIND, args![realm.as_str(), id.as_str(), since.0]).await?;
-    row.map(|row| doc::read_sealed(on.sealer(), TABLE, &super::key(realm, id.as_str()), FIND, &row, 0))
+    row.map(|row| doc::read_sealed(on.sealer(), TABLE, &super::key(realm, id.as_str()), &row, col!(FIND.doc)))
         .transpose()
 }
 
@@ -137,9 +138,9 @@ pub async fn list(
     rows.iter()
         .map(|row| {
             Ok(DeletedClientSummary {
-                id: row.id(NEWEST, 0)?,
-                client_id: row.text(NEWEST, 1)?,
-                deleted_at: UnixMs(row.int(NEWEST, 2)?),
+                id: row.id(col!(NEWEST.id))?,
+                client_id: row.text(col!(NEWEST.client_id))?,
+                deleted_at: UnixMs(row.int(col!(NEWEST.at_ms))?),
             })
         })
         .collect()
@@ -152,7 +153,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Result<bool, E
 
 /// Deletes the copies of all realms that are older than `before`, and returns their number.
 pub async fn delete_before(db: &Db, before: UnixMs) -> Result<u64, Error> {
-    revisions::delete_by_age(db, DELETE_BEFORE, before).await
+    revisions::delete_by_age(db, DELETE_BEFORE, col!(DELETE_BEFORE.at_ms), before).await
 }
 
 /// Returns up to `max` users who have a role directly, with their end dates.
@@ -165,7 +166,12 @@ pub async fn users_of_role(
     let sql = USERS_OF_ROLE.uncached();
     let rows = on.rows(sql, args![realm.as_str(), role.as_str(), max]).await?;
     rows.iter()
-        .map(|row| Ok((row.id(sql, 0)?, Some(UnixMs(row.int(sql, 1)?)).filter(|until| until.0 >= 0))))
+        .map(|row| {
+            Ok((
+                row.id(col!(USERS_OF_ROLE.usr_id))?,
+                Some(UnixMs(row.int(col!(USERS_OF_ROLE.until_ms))?)).filter(|until| until.0 >= 0),
+            ))
+        })
         .collect()
 }
 
@@ -176,7 +182,7 @@ pub async fn clients_of_role(
     role: &RoleId,
 ) -> Result<Vec<ClientUuid>, Error> {
     let rows = on.rows(CLIENTS_OF_ROLE, args![realm.as_str(), role.as_str()]).await?;
-    rows.iter().map(|row| row.id(CLIENTS_OF_ROLE, 0)).collect()
+    rows.iter().map(|row| row.id(col!(CLIENTS_OF_ROLE.client_id))).collect()
 }
 
 /// Gives a restored role to those of its users who still exist and whose end date has not passed.
@@ -189,7 +195,7 @@ pub async fn restore_users(
     let current = deleted.users.iter().filter(|(_, until)| until.is_none_or(|until| until > now));
     let ids: Vec<_> = current.map(|(id, _)| id.to_string()).collect();
     let rows = with_keys(tx, EXISTING_USERS, realm, &ids).await?;
-    let users = rows.iter().map(|row| row.id(EXISTING_USERS, 0)).collect::<Result<Vec<UserId>, _>>()?;
+    let users = rows.iter().map(|row| row.id(col!(EXISTING_USERS.id))).collect::<Result<Vec<UserId>, _>>()?;
     let roles = std::slice::from_ref(&deleted.role.id);
     role_lists::add_to_users(tx, realm, users.iter().map(|user| (user, roles))).await?;
     for user in &users {

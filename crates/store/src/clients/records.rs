@@ -4,18 +4,20 @@ use std::collections::HashMap;
 
 use keyraft_model::{Client, ClientUuid, RealmId, RoleId, UserId};
 
-use super::from_row;
+use super::open;
 use crate::{
-    Error, ReadSource, Sql, Versioned,
+    Error, ReadSource, Versioned,
+    columns::{AnyOf, col},
     source::{Row, args},
     sql::statements,
 };
 
 // Columns: the client's id, a value, a version, and the kind of the value.
 statements! {
-    FIND = "SELECT id, doc, ver, 'client' FROM client WHERE realm_id = $1 AND id = $2 \
+    FIND = "SELECT id, doc AS content, ver, 'client' AS part FROM client WHERE realm_id = $1 AND id = $2 \
             UNION ALL SELECT client_id, role_id, 0, 'role' FROM client_role WHERE realm_id = $1 AND client_id = $2";
-    FIND_BY_CLIENT_ID = "SELECT id, doc, ver, 'client' FROM client WHERE realm_id = $1 AND client_id = $2 \
+    FIND_BY_CLIENT_ID = "SELECT id, doc AS content, ver, 'client' AS part \
+            FROM client WHERE realm_id = $1 AND client_id = $2 \
             UNION ALL SELECT c.id, m.role_id, 0, 'role' FROM client c \
             JOIN client_role m ON m.realm_id = c.realm_id AND m.client_id = c.id \
             WHERE c.realm_id = $1 AND c.client_id = $2";
@@ -24,15 +26,18 @@ statements! {
             $23, $24, $25, $26, $27, $28, $29, $30, $31, $32, $33, $34, $35, $36, $37, $38, $39, $40, $41, $42, \
             $43, $44, $45, $46, $47, $48, $49, $50, $51, $52, $53, $54, $55, $56, $57, $58, $59, $60, $61, $62, \
             $63, $64, $65)) \
-            SELECT id, doc, ver, 'client' FROM c UNION ALL SELECT c.id, m.role_id, 0, 'role' FROM c \
+            SELECT id, doc AS content, ver, 'client' AS part FROM c UNION ALL SELECT c.id, m.role_id, 0, 'role' FROM c \
             JOIN client_role m ON m.realm_id = $1 AND m.client_id = c.id";
     PAGE = "WITH c AS (SELECT id, doc, ver FROM client WHERE realm_id = $1 AND id > $2 ORDER BY id LIMIT $3) \
-            SELECT id, doc, ver, 'client' FROM c \
+            SELECT id, doc AS content, ver, 'client' AS part FROM c \
             UNION ALL SELECT c.id, m.role_id, 0, 'role' FROM c \
             JOIN client_role m ON m.realm_id = $1 AND m.client_id = c.id \
             UNION ALL SELECT c.id, u.id, u.ver, 'account' FROM c \
             JOIN usr u ON u.realm_id = $1 AND u.service_client_id = c.id AND u.service_client_id <> ''";
 }
+
+/// The statements that return clients in parts. `content` is a client's document, or the id of a role or a service account.
+const RECORDS: AnyOf = AnyOf(&[FIND, FIND_BY_CLIENT_ID, FIND_MANY, PAGE]);
 
 /// The number of ids that [`find_many`] queries in one statement.
 pub const MANY: usize = 64;
@@ -66,7 +71,7 @@ pub async fn find(
     id: &ClientUuid,
 ) -> Result<Option<Versioned<ClientRecord>>, Error> {
     let rows = on.rows(FIND, args![realm.as_str(), id.as_str()]).await?;
-    assemble(on, realm, FIND, &rows)?.clients.pop().transpose()
+    assemble(on, realm, &rows)?.clients.pop().transpose()
 }
 
 /// Finds a client by its case-sensitive `client_id`.
@@ -76,7 +81,7 @@ pub async fn find_by_client_id(
     client_id: &str,
 ) -> Result<Option<Versioned<ClientRecord>>, Error> {
     let rows = on.rows(FIND_BY_CLIENT_ID, args![realm.as_str(), client_id]).await?;
-    assemble(on, realm, FIND_BY_CLIENT_ID, &rows)?.clients.pop().transpose()
+    assemble(on, realm, &rows)?.clients.pop().transpose()
 }
 
 /// Returns the clients with these ids that exist, in no particular order.
@@ -89,7 +94,7 @@ pub async fn find_many(
     for some in ids.chunks(MANY) {
         let mut args = args![realm.as_str()];
         args.extend((0..MANY).map(|at| some.get(at).map_or("", |id| id.as_str()).into()));
-        for client in assemble(on, realm, FIND_MANY, &on.rows(FIND_MANY, args).await?)?.clients {
+        for client in assemble(on, realm, &on.rows(FIND_MANY, args).await?)?.clients {
             found.push(client?);
         }
     }
@@ -99,20 +104,23 @@ pub async fn find_many(
 /// Returns up to 100 clients whose ids follow `after`. The empty id precedes all.
 pub async fn page(on: &impl ReadSource, realm: &RealmId, after: &ClientUuid) -> Result<Page, Error> {
     let rows = on.rows(PAGE, args![realm.as_str(), after.as_str(), i64::from(PAGE_SIZE)]).await?;
-    assemble(on, realm, PAGE, &rows)
+    assemble(on, realm, &rows)
 }
 
-fn assemble(on: &impl ReadSource, realm: &RealmId, sql: Sql, rows: &[Row]) -> Result<Page, Error> {
+fn assemble(on: &impl ReadSource, realm: &RealmId, rows: &[Row]) -> Result<Page, Error> {
     let mut page = Page::default();
     let mut clients = Vec::new();
     let mut mappings: HashMap<ClientUuid, Vec<RoleId>> = HashMap::new();
     for row in rows {
-        let id: ClientUuid = row.id(sql, 0)?;
-        match row.text(sql, 3)?.as_str() {
+        let id: ClientUuid = row.id(col!(RECORDS.id))?;
+        match row.text(col!(RECORDS.part))?.as_str() {
             "client" => clients.push((id, row)),
-            "role" => mappings.entry(id).or_default().push(row.id(sql, 1)?),
+            "role" => mappings.entry(id).or_default().push(row.id(col!(RECORDS.content))?),
             _ => {
-                page.service_accounts.insert(id, Versioned { value: row.id(sql, 1)?, ver: row.int(sql, 2)? });
+                page.service_accounts.insert(
+                    id,
+                    Versioned { value: row.id(col!(RECORDS.content))?, ver: row.int(col!(RECORDS.ver))? },
+                );
             }
         }
     }
@@ -122,10 +130,10 @@ fn assemble(on: &impl ReadSource, realm: &RealmId, sql: Sql, rows: &[Row]) -> Re
     for (id, row) in clients {
         let mut scope_mappings = mappings.remove(&id).unwrap_or_default();
         scope_mappings.sort_unstable();
-        page.clients.push(from_row(on, realm, sql, row).map(|Versioned { value: client, ver }| Versioned {
-            value: ClientRecord { client, scope_mappings },
-            ver,
-        }));
+        let ver = row.int(col!(RECORDS.ver))?;
+        let client = open(on, realm, id.as_str(), row, col!(RECORDS.content));
+        page.clients
+            .push(client.map(|client| Versioned { value: ClientRecord { client, scope_mappings }, ver }));
     }
     Ok(page)
 }

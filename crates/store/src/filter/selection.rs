@@ -8,14 +8,24 @@ use keyraft_model::{
 };
 
 use super::{FilterScope, composer::Composer, lookup::Lookup};
-use crate::users::search::{
-    SearchRestriction, key,
-    restricted::{ENTRIES, IS_ALLOWED, IS_DENIED},
-    value_key,
+use crate::{
+    columns::Column,
+    users::search::{
+        SearchRestriction, key,
+        restricted::{ENTRIES, IS_ALLOWED, IS_DENIED},
+        value_key,
+    },
 };
 
 const MODIFIED: &str =
     "COALESCE((SELECT modified_ms FROM usr_time t WHERE t.realm_id = $1 AND t.usr_id = usr.id), created_ms)";
+
+/// The column that [`page`] returns.
+pub(super) const USER_DOC: Column<'static> = Column::of_composed("doc");
+/// The column that [`count`] returns.
+pub(super) const TOTAL: Column<'static> = Column::of_composed("total");
+/// The column that [`groups_with_member`] returns.
+pub(super) const GROUP_ID: Column<'static> = Column::of_composed("id");
 
 /// Whether the columns decide a condition. If not, a statement also selects users who only may match.
 pub(super) fn is_decided(condition: &UserCondition) -> bool {
@@ -47,7 +57,7 @@ pub(super) fn page(
 }
 
 pub(super) fn count(realm: &RealmId, scope: &FilterScope, filter: &Filter<UserCondition>) -> Composer {
-    select("SELECT count(*)", realm, scope, filter, &Lookup::covering(scope, filter))
+    select("SELECT count(*) AS total", realm, scope, filter, &Lookup::covering(scope, filter))
 }
 
 pub(super) fn groups_with_member(realm: &RealmId, test: &TextTest) -> Composer {

@@ -4,7 +4,9 @@ use keyraft_model::{AdminEvent, Attributes, Event, JsonObject, RealmId, UnixMs};
 
 use super::{KeycloakRelease, KeycloakSnapshot};
 use crate::{
-    Error, doc,
+    Error,
+    columns::{AnyOf, col},
+    doc,
     events::StoredEvent,
     source::{Arg, Row, args},
     sql::statements,
@@ -17,9 +19,10 @@ macro_rules! admin_events {
              'authDetails', jsonb_build_object('realmId', auth_realm_id, 'clientId', auth_client_id, \
               'userId', auth_user_id, 'ipAddress', ip_address), \
              'operationType', operation_type, 'resourceType', resource_type, 'resourcePath', resource_path, 'error', error, \
-             'representation', CASE WHEN octet_length(representation) <= 1048576 THEN representation END)) AS TEXT), ",
+             'representation', CASE WHEN octet_length(representation) <= 1048576 THEN representation END)) AS TEXT) \
+         AS doc, ",
             $details,
-            ", COALESCE(octet_length(representation) > 1048576, false) FROM admin_event_entity \
+            " AS details, COALESCE(octet_length(representation) > 1048576, false) AS is_omitted FROM admin_event_entity \
              WHERE realm_id = $1 AND admin_event_time >= $2 AND (admin_event_time, id) > ($2, $3) \
              ORDER BY admin_event_time, id LIMIT 128"
         )
@@ -28,12 +31,16 @@ macro_rules! admin_events {
 
 statements! {
     USER = "SELECT CAST(jsonb_strip_nulls(jsonb_build_object('time', event_time, 'type', type, 'realmId', realm_id, \
-        'clientId', client_id, 'userId', user_id, 'sessionId', session_id, 'ipAddress', ip_address, 'error', error)) AS TEXT), \
-        left(COALESCE(details_json_long_value, details_json, 'null'), 65536), id FROM event_entity \
-        WHERE realm_id = $1 AND event_time >= $2 AND (event_time, id) > ($2, $3) ORDER BY event_time, id LIMIT 512";
+        'clientId', client_id, 'userId', user_id, 'sessionId', session_id, 'ipAddress', ip_address, 'error', \
+        error)) AS TEXT) AS doc, left(COALESCE(details_json_long_value, details_json, 'null'), 65536) AS details, id \
+        FROM event_entity WHERE realm_id = $1 AND event_time >= $2 AND (event_time, id) > ($2, $3) ORDER BY event_time, \
+        id LIMIT 512";
     ADMIN = admin_events!("left(COALESCE(details_json, 'null'), 65536)");
     ADMIN_WITHOUT_DETAILS = admin_events!("CAST('null' AS TEXT)");
 }
+
+/// The statements that return admin events.
+const ADMIN_EVENTS: AnyOf = AnyOf(&[ADMIN, ADMIN_WITHOUT_DETAILS]);
 
 /// The first release whose admin events have details.
 const ADMIN_DETAILS_SINCE: KeycloakRelease = KeycloakRelease(26, 1);
@@ -45,8 +52,9 @@ pub async fn user(
     after: Option<(UnixMs, &str)>,
 ) -> Result<Vec<StoredEvent>, Error> {
     let read = |row: &Row| {
-        let event = Event { details: details(&row.text(USER, 1)?), ..doc::read(USER, row, 0)? };
-        Ok(StoredEvent { id: row.text(USER, 2)?, event })
+        let event =
+            Event { details: details(&row.text(col!(USER.details))?), ..doc::read(row, col!(USER.doc))? };
+        Ok(StoredEvent { id: row.text(col!(USER.id))?, event })
     };
     snapshot.rows(USER, page_args(realm, after)).await?.iter().map(read).collect()
 }
@@ -59,11 +67,11 @@ pub async fn admin(
 ) -> Result<Vec<AdminEvent>, Error> {
     let sql = if snapshot.version() >= ADMIN_DETAILS_SINCE { ADMIN } else { ADMIN_WITHOUT_DETAILS };
     let read = |row: &Row| {
-        let mut details = details(&row.text(sql, 1)?);
-        if row.bool(sql, 2)? {
+        let mut details = details(&row.text(col!(ADMIN_EVENTS.details))?);
+        if row.bool(col!(ADMIN_EVENTS.is_omitted))? {
             details.insert("representation_omitted".to_owned(), "true".to_owned());
         }
-        Ok(AdminEvent { details, ..doc::read(sql, row, 0)? })
+        Ok(AdminEvent { details, ..doc::read(row, col!(ADMIN_EVENTS.doc))? })
     };
     snapshot.rows(sql, page_args(realm, after)).await?.iter().map(read).collect()
 }

@@ -3,12 +3,12 @@
 use keyraft_model::{Invitation, RealmId};
 
 use super::{KeycloakRelease, KeycloakSnapshot};
-use crate::{Error, doc, source::args, sql::statements};
+use crate::{Error, columns::col, doc, source::args, sql::statements};
 
 statements! {
     LIST = "SELECT CAST(jsonb_build_object('id', i.id, 'organization', i.organization_id, 'email', i.email, \
         'first_name', i.first_name, 'last_name', i.last_name, 'sent', CAST(i.created_at AS BIGINT) * 1000, \
-        'expires', CAST(COALESCE(i.expires_at, 0) AS BIGINT) * 1000) AS TEXT) \
+        'expires', CAST(COALESCE(i.expires_at, 0) AS BIGINT) * 1000) AS TEXT) AS doc \
         FROM org_invitation i JOIN org o ON o.id = i.organization_id WHERE o.realm_id = $1 \
         ORDER BY i.created_at DESC, i.id LIMIT $2";
 }
@@ -28,5 +28,5 @@ pub async fn list(snapshot: &KeycloakSnapshot, realm: &RealmId) -> Result<Option
     }
     let rows =
         snapshot.at_most(LIST, args![realm.as_str()], MAX_INVITATIONS, "invitations in one realm").await?;
-    rows.into_iter().map(|row| doc::read(LIST, &row, 0).map(Some)).collect()
+    rows.into_iter().map(|row| doc::read(&row, col!(LIST.doc)).map(Some)).collect()
 }

@@ -3,16 +3,25 @@
 use keyraft_model::RealmId;
 
 use super::{KeycloakSnapshot, server::has_table};
-use crate::{Error, Sql, source::args, sql::statements};
+use crate::{
+    Error, Sql,
+    columns::{AnyOf, col},
+    source::args,
+    sql::statements,
+};
 
 statements! {
-    LOGIN_FAILURES = "SELECT count(*) FROM login_failure WHERE realm_id = $1";
-    OUTBOX = "SELECT count(*) FROM outbox_entry WHERE realm_id = $1";
-    GRANTED = "SELECT count(*) FROM user_ver_credential v JOIN user_entity u ON u.id = v.user_id WHERE u.realm_id = $1";
-    ISSUED = "SELECT count(*) FROM issued_ver_credential v JOIN user_entity u ON u.id = v.user_id WHERE u.realm_id = $1";
-    FEDERATED_GRANTED = "SELECT count(*) FROM fed_user_ver_credential WHERE realm_id = $1";
-    FEDERATED_ISSUED = "SELECT count(*) FROM fed_issued_ver_credential WHERE realm_id = $1";
+    LOGIN_FAILURES = "SELECT count(*) AS total FROM login_failure WHERE realm_id = $1";
+    OUTBOX = "SELECT count(*) AS total FROM outbox_entry WHERE realm_id = $1";
+    GRANTED = "SELECT count(*) AS total FROM user_ver_credential v JOIN user_entity u ON u.id = v.user_id \
+               WHERE u.realm_id = $1";
+    ISSUED = "SELECT count(*) AS total FROM issued_ver_credential v JOIN user_entity u ON u.id = v.user_id \
+              WHERE u.realm_id = $1";
+    FEDERATED_GRANTED = "SELECT count(*) AS total FROM fed_user_ver_credential WHERE realm_id = $1";
+    FEDERATED_ISSUED = "SELECT count(*) AS total FROM fed_issued_ver_credential WHERE realm_id = $1";
 }
+
+const COUNTS: AnyOf = AnyOf(ALL);
 
 /// The tables, which older releases lack, each with its statement and its contents in words.
 const TABLES: [(&str, Sql, &str); 6] = [
@@ -34,7 +43,7 @@ pub async fn count(
         if has_table(snapshot, table).await?
             && let Some(row) = snapshot.rows(sql, args![realm.as_str()]).await?.pop()
         {
-            counts.push((what, usize::try_from(row.int(sql, 0)?).unwrap_or_default()));
+            counts.push((what, usize::try_from(row.int(col!(COUNTS.total))?).unwrap_or_default()));
         }
     }
     Ok(counts)

@@ -3,11 +3,12 @@
 use keyraft_model::{MigratedLockout, RealmId, UnixMs, UserId};
 
 use super::{KeycloakSnapshot, server::has_table};
-use crate::{Error, source::args, sql::statements};
+use crate::{Error, columns::col, source::args, sql::statements};
 
 statements! {
-    LIST = "SELECT user_id, CAST(failed_login_not_before AS BIGINT), CAST(COALESCE(last_failure, 0) AS BIGINT), \
-            count(*) OVER () FROM login_failure WHERE realm_id = $1 AND failed_login_not_before > $2 \
+    LIST = "SELECT user_id, CAST(failed_login_not_before AS BIGINT) AS until_secs, \
+            CAST(COALESCE(last_failure, 0) AS BIGINT) AS last_failure_ms, count(*) OVER () AS total \
+            FROM login_failure WHERE realm_id = $1 AND failed_login_not_before > $2 \
             ORDER BY failed_login_not_before DESC, user_id LIMIT $3";
 }
 
@@ -32,10 +33,10 @@ pub async fn list(
         return Ok(lockouts);
     }
     for row in snapshot.rows(LIST, args![realm.as_str(), now.secs(), i64::from(limit)]).await? {
-        let until = UnixMs(row.int(LIST, 1)?.saturating_mul(1_000));
-        let lockout = MigratedLockout { until, last_failure: UnixMs(row.int(LIST, 2)?) };
-        lockouts.longest.push((row.text(LIST, 0)?.into(), lockout));
-        lockouts.count = usize::try_from(row.int(LIST, 3)?).unwrap_or_default();
+        let until = UnixMs(row.int(col!(LIST.until_secs))?.saturating_mul(1_000));
+        let lockout = MigratedLockout { until, last_failure: UnixMs(row.int(col!(LIST.last_failure_ms))?) };
+        lockouts.longest.push((row.text(col!(LIST.user_id))?.into(), lockout));
+        lockouts.count = usize::try_from(row.int(col!(LIST.total))?).unwrap_or_default();
     }
     Ok(lockouts)
 }

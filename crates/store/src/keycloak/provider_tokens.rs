@@ -3,15 +3,21 @@
 use keyraft_model::RealmId;
 
 use super::KeycloakSnapshot;
-use crate::{Error, broker_tokens::BrokerLink, source::args, sql::statements};
+use crate::{
+    Error,
+    broker_tokens::BrokerLink,
+    columns::{AnyOf, col},
+    source::args,
+    sql::statements,
+};
 
 macro_rules! page {
     ($table:literal, $subject:literal) => {
         concat!(
             "SELECT user_id, identity_provider, COALESCE(",
             $subject,
-            ", ''), \
-             CASE WHEN octet_length(token) <= 1048576 THEN token ELSE '' END FROM ",
+            ", '') AS subject, \
+             CASE WHEN octet_length(token) <= 1048576 THEN token ELSE '' END AS stored_token FROM ",
             $table,
             " WHERE realm_id = $1 AND (identity_provider, user_id) > ($2, $3) AND token <> '' \
              ORDER BY identity_provider, user_id LIMIT 200"
@@ -23,6 +29,9 @@ statements! {
     OF_STORED_USERS = page!("federated_identity", "federated_user_id");
     OF_FEDERATED_USERS = page!("broker_link", "broker_user_id");
 }
+
+/// The statements that return links with their tokens.
+const PAGES: AnyOf = AnyOf(&[OF_STORED_USERS, OF_FEDERATED_USERS]);
 
 /// The users whose links are read.
 #[derive(Clone, Copy, Debug)]
@@ -46,5 +55,16 @@ pub async fn page(
     };
     let (alias, user) = after.map_or(("", ""), |link| (link.alias.as_str(), link.user.as_str()));
     let rows = snapshot.rows(sql, args![realm.as_str(), alias, user]).await?;
-    rows.iter().map(|row| Ok((BrokerLink::read(realm, sql, row)?, row.text(sql, 3)?))).collect()
+
+    let mut tokens = Vec::with_capacity(rows.len());
+    for row in rows {
+        let link = BrokerLink {
+            realm: realm.clone(),
+            user: row.id(col!(PAGES.user_id))?,
+            alias: row.text(col!(PAGES.identity_provider))?,
+            subject: row.text(col!(PAGES.subject))?,
+        };
+        tokens.push((link, row.text(col!(PAGES.stored_token))?));
+    }
+    Ok(tokens)
 }

@@ -5,13 +5,13 @@ use std::collections::HashMap;
 use keyraft_model::{ClientUuid, InitialAccess, RealmId, UnixMs};
 
 use super::KeycloakSnapshot;
-use crate::{Error, doc, source::args, sql::statements};
+use crate::{Error, columns::col, doc, source::args, sql::statements};
 
 statements! {
     TOKEN_IDS = "SELECT id, registration_token FROM client \
                  WHERE realm_id = $1 AND registration_token <> '' AND id = ANY($2)";
     INITIAL_ACCESS = "SELECT CAST(jsonb_strip_nulls(jsonb_build_object('id', t.id, 'timestamp', t.timestamp, \
-        'expiration', t.expiration, 'count', t.count, 'remainingCount', t.remaining_count)) AS TEXT) \
+        'expiration', t.expiration, 'count', t.count, 'remainingCount', t.remaining_count)) AS TEXT) AS doc \
         FROM client_initial_access t WHERE t.realm_id = $1 AND t.remaining_count > 0 \
         AND (t.expiration <= 0 OR CAST(t.timestamp AS BIGINT) + t.expiration >= $2) ORDER BY t.timestamp, t.id LIMIT $3";
 }
@@ -23,7 +23,9 @@ pub async fn token_ids(
     clients: &[String],
 ) -> Result<HashMap<ClientUuid, String>, Error> {
     let rows = snapshot.rows_among(TOKEN_IDS, args![realm.as_str()], clients).await?;
-    rows.iter().map(|row| Ok((row.id(TOKEN_IDS, 0)?, row.text(TOKEN_IDS, 1)?))).collect()
+    rows.iter()
+        .map(|row| Ok((row.id(col!(TOKEN_IDS.id))?, row.text(col!(TOKEN_IDS.registration_token))?)))
+        .collect()
 }
 
 /// Returns the initial access tokens that are neither used up nor expired, oldest first.
@@ -38,5 +40,5 @@ pub async fn initial_access(
 ) -> Result<Vec<InitialAccess>, Error> {
     let args = args![realm.as_str(), now.secs()];
     let rows = snapshot.at_most(INITIAL_ACCESS, args, most, "initial access tokens in one realm").await?;
-    rows.iter().map(|row| doc::read(INITIAL_ACCESS, row, 0)).collect()
+    rows.iter().map(|row| doc::read(row, col!(INITIAL_ACCESS.doc))).collect()
 }

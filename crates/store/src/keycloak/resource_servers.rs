@@ -9,25 +9,31 @@ use keyraft_model::{
 use serde::de::DeserializeOwned;
 
 use super::KeycloakSnapshot;
-use crate::{Error, Sql, doc, source::args, sql::statements};
+use crate::{
+    Error, Sql,
+    columns::{AnyOf, col},
+    doc,
+    source::args,
+    sql::statements,
+};
 
 statements! {
     SERVER = "SELECT CAST(jsonb_build_object('id', id, 'allowRemoteResourceManagement', allow_rs_remote_mgmt, \
         'policyEnforcementMode', CASE policy_enforce_mode WHEN 1 THEN 'PERMISSIVE' WHEN 2 THEN 'DISABLED' ELSE 'ENFORCING' END, \
         'decisionStrategy', CASE decision_strategy WHEN 0 THEN 'AFFIRMATIVE' WHEN 2 THEN 'CONSENSUS' ELSE 'UNANIMOUS' END) \
-        AS TEXT) FROM resource_server WHERE id = $1 LIMIT $2";
+        AS TEXT) AS doc FROM resource_server WHERE id = $1 LIMIT $2";
     SCOPES = "SELECT CAST(jsonb_build_object('id', id, 'name', name, 'displayName', display_name, 'iconUri', icon_uri) \
-        AS TEXT) FROM resource_server_scope WHERE resource_server_id = $1 LIMIT $2";
+        AS TEXT) AS doc FROM resource_server_scope WHERE resource_server_id = $1 LIMIT $2";
     RESOURCES = "SELECT CAST(jsonb_build_object('id', id, 'name', name, 'displayName', display_name, 'iconUri', icon_uri, \
         'type', NULLIF(type, ''), 'owner', NULLIF(owner, resource_server_id), 'ownerManagedAccess', owner_managed_access) \
-        AS TEXT) FROM resource_server_resource WHERE resource_server_id = $1 LIMIT $2";
+        AS TEXT) AS doc FROM resource_server_resource WHERE resource_server_id = $1 LIMIT $2";
     POLICIES = "SELECT CAST(jsonb_build_object('id', id, 'name', name, 'description', description, 'owner', owner, \
         'rule', jsonb_build_object('type', 'other', 'provider', type), \
         'logic', CASE logic WHEN 1 THEN 'NEGATIVE' ELSE 'POSITIVE' END, \
         'decisionStrategy', CASE decision_strategy WHEN 0 THEN 'AFFIRMATIVE' WHEN 2 THEN 'CONSENSUS' ELSE 'UNANIMOUS' END) \
-        AS TEXT) FROM resource_server_policy WHERE resource_server_id = $1 LIMIT $2";
+        AS TEXT) AS doc FROM resource_server_policy WHERE resource_server_id = $1 LIMIT $2";
     TICKETS = "SELECT CAST(jsonb_build_object('id', id, 'resource', resource_id, 'scope', scope_id, 'requester', requester, \
-        'created', created_timestamp, 'granted', granted_timestamp, 'policy', policy_id) AS TEXT) \
+        'created', created_timestamp, 'granted', granted_timestamp, 'policy', policy_id) AS TEXT) AS doc \
         FROM resource_server_perm_ticket WHERE resource_server_id = $1 LIMIT $2";
     RESOURCE_PARTS = "SELECT r.id, x.part, x.name, x.value FROM resource_server_resource r JOIN (\
         SELECT CAST(resource_id AS TEXT) AS resource_id, 'attribute' AS part, CAST(name AS TEXT) AS name, \
@@ -45,6 +51,9 @@ statements! {
         ) AS x ON x.policy_id = p.id \
         WHERE p.resource_server_id = $1 ORDER BY x.name, x.value LIMIT $2";
 }
+
+/// The statements that return attributes and references.
+const PARTS: AnyOf = AnyOf(&[RESOURCE_PARTS, POLICY_PARTS]);
 
 /// The most entities of each kind. A resource server is held in memory.
 const MAX_ENTITIES: usize = 500_000;
@@ -111,7 +120,9 @@ async fn entities<T: DeserializeOwned>(
     let rows = snapshot
         .at_most(sql, args![client.as_str()], MAX_ENTITIES, "entities in one resource server")
         .await?;
-    rows.into_iter().map(|row| doc::read(sql, &row, 0)).collect()
+    rows.into_iter()
+        .map(|row| doc::read(&row, col!([SERVER, SCOPES, RESOURCES, POLICIES, TICKETS].doc)))
+        .collect()
 }
 
 /// Returns the kind, name and value of each part, by the id of its entity.
@@ -123,10 +134,10 @@ async fn parts(
     let mut found: HashMap<_, Vec<_>> = HashMap::new();
     let what = "attributes and references in one resource server";
     for row in snapshot.at_most(sql, args![client.as_str()], MAX_PARTS, what).await? {
-        found.entry(row.text(sql, 0)?).or_default().push([
-            row.text(sql, 1)?,
-            row.text(sql, 2)?,
-            row.text(sql, 3)?,
+        found.entry(row.text(col!(PARTS.id))?).or_default().push([
+            row.text(col!(PARTS.part))?,
+            row.text(col!(PARTS.name))?,
+            row.text(col!(PARTS.value))?,
         ]);
     }
     Ok(found)

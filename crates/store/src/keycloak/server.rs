@@ -3,14 +3,15 @@
 use std::fmt;
 
 use super::{KeycloakSnapshot, refused};
-use crate::{Error, source::args, sql::statements};
+use crate::{Error, columns::col, source::args, sql::statements};
 
 statements! {
-    HAS_TABLE = "SELECT to_regclass($1) IS NOT NULL";
-    VERSIONS = "SELECT COALESCE(version, '') FROM migration_model";
-    REALMS = "SELECT COALESCE(name, '') FROM realm ORDER BY name";
+    HAS_TABLE = "SELECT to_regclass($1) IS NOT NULL AS has_table";
+    VERSIONS = "SELECT COALESCE(version, '') AS version FROM migration_model";
+    REALMS = "SELECT COALESCE(name, '') AS realm_name FROM realm ORDER BY name";
     /// Every user may read these columns. Other Java applications in the same database cannot write Keycloak's tables.
-    CONNECTIONS = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid() \
+    CONNECTIONS = "SELECT count(*) AS total FROM pg_stat_activity WHERE datname = current_database() \
+                   AND pid <> pg_backend_pid() \
                    AND (application_name ILIKE '%jdbc%' OR application_name ILIKE '%keycloak%') \
                    AND has_table_privilege(usename, 'user_entity', 'UPDATE')";
 }
@@ -41,7 +42,7 @@ impl fmt::Display for KeycloakRelease {
 /// Whether the schema has this table.
 pub(super) async fn has_table(snapshot: &KeycloakSnapshot, name: &str) -> Result<bool, Error> {
     let found = snapshot.rows(HAS_TABLE, args![name]).await?;
-    found.first().map_or(Ok(false), |row| row.bool(HAS_TABLE, 0))
+    found.first().map_or(Ok(false), |row| row.bool(col!(HAS_TABLE.has_table)))
 }
 
 /// Returns the version of the schema, and refuses one that is too old.
@@ -52,7 +53,7 @@ pub(super) async fn version(snapshot: &KeycloakSnapshot) -> Result<KeycloakRelea
         ));
     }
     let rows = snapshot.rows(VERSIONS, args![]).await?;
-    let history = rows.iter().map(|row| row.text(VERSIONS, 0)).collect::<Result<Vec<_>, _>>()?;
+    let history = rows.iter().map(|row| row.text(col!(VERSIONS.version))).collect::<Result<Vec<_>, _>>()?;
     supported(history.iter().map(String::as_str)).map_err(refused)
 }
 
@@ -73,13 +74,13 @@ fn supported<'a>(history: impl Iterator<Item = &'a str>) -> Result<KeycloakRelea
 /// Returns the names of all realms.
 pub async fn realms(snapshot: &KeycloakSnapshot) -> Result<Vec<String>, Error> {
     let rows = snapshot.rows(REALMS, args![]).await?;
-    rows.iter().map(|row| row.text(REALMS, 0)).collect()
+    rows.iter().map(|row| row.text(col!(REALMS.realm_name))).collect()
 }
 
 /// Counts the connections that look like Keycloak's. The answer does not change within a snapshot, and none is no proof
 /// that Keycloak has stopped.
 pub async fn connections(snapshot: &KeycloakSnapshot) -> Result<i64, Error> {
-    snapshot.rows(CONNECTIONS, args![]).await?.first().map_or(Ok(0), |row| row.int(CONNECTIONS, 0))
+    snapshot.rows(CONNECTIONS, args![]).await?.first().map_or(Ok(0), |row| row.int(col!(CONNECTIONS.total)))
 }
 
 #[cfg(test)]

@@ -6,33 +6,41 @@ use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
 use super::KeycloakSnapshot;
 use crate::{
-    Error, Sql,
+    Error,
+    columns::{AnyOf, col},
     source::{Row, args},
     sql::statements,
 };
 
 statements! {
-    PAGE = "SELECT user_session_id, offline_flag, user_id, CAST(created_on AS BIGINT), \
-             CAST(last_session_refresh AS BIGINT), CASE WHEN octet_length(data) <= $2 THEN data ELSE '' END \
+    PAGE = "SELECT user_session_id, offline_flag, user_id, CAST(created_on AS BIGINT) AS started_secs, \
+             CAST(last_session_refresh AS BIGINT) AS last_use_secs, \
+            CASE WHEN octet_length(data) <= $2 THEN data ELSE '' END AS data \
             FROM offline_user_session WHERE realm_id = $1 AND (user_session_id, offline_flag) > ($3, $4) \
             ORDER BY user_session_id, offline_flag LIMIT $5";
-    ONLINE = "SELECT user_session_id, offline_flag, user_id, CAST(created_on AS BIGINT), \
-               CAST(last_session_refresh AS BIGINT), CASE WHEN octet_length(data) <= $2 THEN data ELSE '' END \
+    ONLINE = "SELECT user_session_id, offline_flag, user_id, CAST(created_on AS BIGINT) AS started_secs, \
+               CAST(last_session_refresh AS BIGINT) AS last_use_secs, \
+              CASE WHEN octet_length(data) <= $2 THEN data ELSE '' END AS data \
               FROM offline_user_session WHERE realm_id = $1 AND offline_flag = '0' AND user_session_id = ANY($3)";
     ANY_ONLINE = "SELECT user_session_id FROM offline_user_session WHERE offline_flag = '0' LIMIT 1";
-    CLIENTS = "SELECT user_session_id, offline_flag, client_id, CAST(COALESCE(\"timestamp\", 0) AS BIGINT), \
-                CASE WHEN octet_length(data) <= $1 THEN data ELSE '' END \
+    CLIENTS = "SELECT user_session_id, offline_flag, client_id, \
+                CAST(COALESCE(\"timestamp\", 0) AS BIGINT) AS last_use_secs, \
+               CASE WHEN octet_length(data) <= $1 THEN data ELSE '' END AS data \
                FROM offline_client_session WHERE user_session_id = ANY($2)";
-    ISSUERS = "SELECT issuer, CAST(count(*) AS BIGINT) FROM ( \
+    ISSUERS = "SELECT issuer, CAST(count(*) AS BIGINT) AS total FROM ( \
                 SELECT left(split_part(split_part(c.data, '\"iss\":\"', 2), '\"', 1), 2000) AS issuer \
                 FROM (SELECT user_session_id, offline_flag FROM offline_user_session WHERE realm_id = $1 \
                       ORDER BY last_session_refresh DESC LIMIT $2) AS s JOIN offline_client_session AS c \
                  ON c.user_session_id = s.user_session_id AND c.offline_flag = s.offline_flag) AS noted \
                WHERE issuer <> '' GROUP BY issuer ORDER BY 2 DESC, 1 LIMIT 5";
-    EXECUTIONS = "SELECT e.id, COALESCE(f.alias, ''), e.authenticator, CAST(COALESCE(e.priority, 0) AS BIGINT) \
+    EXECUTIONS = "SELECT e.id, COALESCE(f.alias, '') AS flow_alias, e.authenticator, \
+                  CAST(COALESCE(e.priority, 0) AS BIGINT) AS priority \
                   FROM authentication_execution AS e JOIN authentication_flow AS f ON f.id = e.flow_id \
                   WHERE e.realm_id = $1 AND e.authenticator IS NOT NULL";
 }
+
+/// The statements that return user sessions.
+const SESSIONS: AnyOf = AnyOf(&[PAGE, ONLINE]);
 
 /// The most bytes of a row's `data` that are read.
 const MAX_DATA: i64 = 256 << 10;
@@ -106,7 +114,7 @@ pub async fn page(
     let (id, flag) = after
         .map_or(("", ""), |last| (last.id.as_str(), if last.offline { OFFLINE_FLAG } else { ONLINE_FLAG }));
     let rows = snapshot.rows(PAGE, args![realm.as_str(), MAX_DATA, id, flag, PAGE_SIZE]).await?;
-    with_clients(snapshot, PAGE, rows).await
+    with_clients(snapshot, rows).await
 }
 
 /// Returns the online sessions with these ids.
@@ -116,7 +124,7 @@ pub async fn online_among(
     ids: &[String],
 ) -> Result<Vec<KeycloakSession>, Error> {
     let rows = snapshot.rows_among(ONLINE, args![realm.as_str(), MAX_DATA], ids).await?;
-    with_clients(snapshot, ONLINE, rows).await
+    with_clients(snapshot, rows).await
 }
 
 /// Whether any realm has a row of an online session.
@@ -128,7 +136,7 @@ pub async fn has_online(snapshot: &KeycloakSnapshot) -> Result<bool, Error> {
 /// sessions, most frequent first.
 pub async fn issuers(snapshot: &KeycloakSnapshot, realm: &RealmId) -> Result<Vec<(String, i64)>, Error> {
     let rows = snapshot.rows(ISSUERS, args![realm.as_str(), ISSUER_SAMPLE]).await?;
-    rows.iter().map(|row| Ok((row.text(ISSUERS, 0)?, row.int(ISSUERS, 1)?))).collect()
+    rows.iter().map(|row| Ok((row.text(col!(ISSUERS.issuer))?, row.int(col!(ISSUERS.total))?))).collect()
 }
 
 /// Returns a realm's executions of authenticators.
@@ -138,52 +146,48 @@ pub async fn executions(
 ) -> Result<Vec<KeycloakExecution>, Error> {
     let rows = snapshot.rows(EXECUTIONS, args![realm.as_str()]).await?;
     let execution = |row: &Row| {
-        let text = |column| row.text(EXECUTIONS, column);
         Ok(KeycloakExecution {
-            id: text(0)?,
-            flow: text(1)?,
-            authenticator: text(2)?,
-            priority: row.int(EXECUTIONS, 3)?,
+            id: row.text(col!(EXECUTIONS.id))?,
+            flow: row.text(col!(EXECUTIONS.flow_alias))?,
+            authenticator: row.text(col!(EXECUTIONS.authenticator))?,
+            priority: row.int(col!(EXECUTIONS.priority))?,
         })
     };
     rows.iter().map(execution).collect()
 }
 
-async fn with_clients(
-    snapshot: &KeycloakSnapshot,
-    sql: Sql,
-    rows: Vec<Row>,
-) -> Result<Vec<KeycloakSession>, Error> {
-    let ids = rows.iter().map(|row| row.text(sql, 0)).collect::<Result<Vec<_>, _>>()?;
+async fn with_clients(snapshot: &KeycloakSnapshot, rows: Vec<Row>) -> Result<Vec<KeycloakSession>, Error> {
+    let ids =
+        rows.iter().map(|row| row.text(col!(SESSIONS.user_session_id))).collect::<Result<Vec<_>, _>>()?;
     let mut clients: HashMap<_, Vec<_>> = HashMap::new();
     for row in snapshot.rows_among(CLIENTS, args![MAX_DATA], &ids).await? {
-        clients.entry(key(CLIENTS, &row)?).or_default().push(ClientSession {
-            client: row.id(CLIENTS, 2)?,
-            last_use: UnixMs::from_secs(row.int(CLIENTS, 3)?),
-            data: KeycloakSessionData(row.text(CLIENTS, 4)?),
+        clients.entry(key(&row)?).or_default().push(ClientSession {
+            client: row.id(col!(CLIENTS.client_id))?,
+            last_use: UnixMs::from_secs(row.int(col!(CLIENTS.last_use_secs))?),
+            data: KeycloakSessionData(row.text(col!(CLIENTS.data))?),
         });
     }
     let session = |row: Row| {
-        let key = key(sql, &row)?;
+        let key = key(&row)?;
         Ok(KeycloakSession {
             clients: clients.remove(&key).unwrap_or_default(),
             id: key.0,
             offline: key.1,
-            user: row.id(sql, 2)?,
-            started: UnixMs::from_secs(row.int(sql, 3)?),
-            last_use: UnixMs::from_secs(row.int(sql, 4)?),
-            data: KeycloakSessionData(row.text(sql, 5)?),
+            user: row.id(col!(SESSIONS.user_id))?,
+            started: UnixMs::from_secs(row.int(col!(SESSIONS.started_secs))?),
+            last_use: UnixMs::from_secs(row.int(col!(SESSIONS.last_use_secs))?),
+            data: KeycloakSessionData(row.text(col!(SESSIONS.data))?),
         })
     };
     rows.into_iter().map(session).collect()
 }
 
 /// Reads the id of a row's user session, and whether that is offline.
-fn key(sql: Sql, row: &Row) -> Result<(String, bool), Error> {
-    let flag = row.text(sql, 1)?;
+fn key(row: &Row) -> Result<(String, bool), Error> {
+    let flag = row.text(col!([PAGE, ONLINE, CLIENTS].offline_flag))?;
     // Paging would never get past another value.
     if flag != ONLINE_FLAG && flag != OFFLINE_FLAG {
         return Err(super::refused(format!("a session has the unknown offline_flag {flag:?}")));
     }
-    Ok((row.text(sql, 0)?, flag == OFFLINE_FLAG))
+    Ok((row.text(col!([PAGE, ONLINE, CLIENTS].user_session_id))?, flag == OFFLINE_FLAG))
 }

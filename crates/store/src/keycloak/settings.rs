@@ -3,11 +3,16 @@
 use keyraft_model::RealmId;
 
 use super::KeycloakSnapshot;
-use crate::{Error, source::args, sql::statements};
+use crate::{
+    Error,
+    columns::{AnyOf, col},
+    source::args,
+    sql::statements,
+};
 
 // Each statement returns an entity's name, a field and a value.
 statements! {
-    REALM = "SELECT r.id, f.name, COALESCE(f.value, '') FROM realm r, LATERAL (VALUES \
+    REALM = "SELECT r.id AS entity, f.name, COALESCE(f.value, '') AS value FROM realm r, LATERAL (VALUES \
              ('realm', CAST(r.name AS TEXT)), \
              ('enabled', CAST(r.enabled AS TEXT)), \
              ('notBefore', CAST(r.not_before AS TEXT)), \
@@ -32,7 +37,8 @@ statements! {
               ('offlineSessionMaxLifespan', '5184000'), ('clientSessionIdleTimeout', '0'), ('clientSessionMaxLifespan', '0') \
               ) AS d (name, unset) LEFT JOIN realm_attribute a ON a.realm_id = $1 AND a.name = d.name \
              ) AS f (name, value) WHERE r.id = $1";
-    CLIENTS = "SELECT COALESCE(c.client_id, ''), f.name, COALESCE(f.value, '') FROM client c, LATERAL (VALUES \
+    CLIENTS = "SELECT COALESCE(c.client_id, '') AS entity, f.name, COALESCE(f.value, '') AS value \
+             FROM client c, LATERAL (VALUES \
              ('id', CAST(c.id AS TEXT)), \
              ('enabled', CAST(c.enabled AS TEXT)), \
              ('secret', CAST(c.secret AS TEXT)), \
@@ -47,40 +53,44 @@ statements! {
              UNION ALL SELECT 'redirectUris', CAST(value AS TEXT) FROM redirect_uris WHERE client_id = c.id \
              UNION ALL SELECT CAST(name AS TEXT), CAST(value AS TEXT) FROM client_attributes WHERE client_id = c.id \
              ) AS f (name, value) WHERE c.realm_id = $1";
-    CLIENT_SCOPES = "SELECT COALESCE(name, ''), 'id', id FROM client_scope WHERE realm_id = $1";
-    ROLES = "SELECT concat(c.client_id || '/', r.name), f.name, f.value \
+    CLIENT_SCOPES = "SELECT COALESCE(name, '') AS entity, 'id' AS name, id AS value FROM client_scope WHERE realm_id = $1";
+    ROLES = "SELECT concat(c.client_id || '/', r.name) AS entity, f.name, f.value \
              FROM keycloak_role r LEFT JOIN client c ON c.id = r.client, LATERAL (VALUES ('id', CAST(r.id AS TEXT)) \
              UNION ALL SELECT 'composites', CAST(concat(o.client_id || '/', child.name) AS TEXT) FROM composite_role m \
               JOIN keycloak_role child ON child.id = m.child_role LEFT JOIN client o ON o.id = child.client \
               WHERE m.composite = r.id AND (o.id IS NOT NULL OR NOT child.client_role) \
              ) AS f (name, value) WHERE c.realm_id = $1 OR (r.realm_id = $1 AND NOT r.client_role)";
     /// The top-level groups of type 1 stand for organizations.
-    GROUPS = "SELECT concat(g.name, ' (', g.id, ')'), f.name, COALESCE(f.value, '') \
+    GROUPS = "SELECT concat(g.name, ' (', g.id, ')') AS entity, f.name, COALESCE(f.value, '') AS value \
              FROM keycloak_group g LEFT JOIN keycloak_group p ON p.id = g.parent_group, LATERAL (VALUES \
              ('id', CAST(g.id AS TEXT)), ('parent', CAST(CASE WHEN g.type = 0 THEN p.id END AS TEXT)) \
              UNION ALL SELECT 'roles', CAST(concat(o.client_id || '/', r.name) AS TEXT) FROM group_role_mapping m \
               JOIN keycloak_role r ON r.id = m.role_id LEFT JOIN client o ON o.id = r.client \
               WHERE m.group_id = g.id AND (o.id IS NOT NULL OR NOT r.client_role) \
              ) AS f (name, value) WHERE g.realm_id = $1 AND (p.id IS NOT NULL OR (g.type = 0 AND g.parent_group = ' '))";
-    ORGANIZATIONS = "SELECT o.name, f.name, f.value FROM org o, \
+    ORGANIZATIONS = "SELECT o.name AS entity, f.name, f.value FROM org o, \
              LATERAL (VALUES ('id', CAST(o.id AS TEXT)), ('enabled', CAST(o.enabled AS TEXT))) AS f (name, value) \
              WHERE o.realm_id = $1";
-    COMPONENTS = "SELECT COALESCE(c.name, ''), f.name, COALESCE(f.value, '') FROM component c, \
+    COMPONENTS = "SELECT COALESCE(c.name, '') AS entity, f.name, COALESCE(f.value, '') AS value FROM component c, \
              LATERAL (VALUES ('id', CAST(c.id AS TEXT)) \
              UNION ALL SELECT CAST(name AS TEXT), CAST(value AS TEXT) FROM component_config WHERE component_id = c.id \
              ) AS f (name, value) WHERE c.realm_id = $1 AND c.parent_id = $1 \
              AND c.provider_type IN ('org.keycloak.keys.KeyProvider', 'org.keycloak.storage.UserStorageProvider')";
-    PROVIDERS = "SELECT COALESCE(p.provider_alias, ''), f.name, COALESCE(f.value, '') FROM identity_provider p, \
-             LATERAL (VALUES ('internalId', CAST(p.internal_id AS TEXT)), ('enabled', CAST(p.enabled AS TEXT)) \
+    PROVIDERS = "SELECT COALESCE(p.provider_alias, '') AS entity, f.name, COALESCE(f.value, '') AS value \
+             FROM identity_provider p, LATERAL (VALUES ('internalId', CAST(p.internal_id AS TEXT)), \
+             ('enabled', CAST(p.enabled AS TEXT)) \
              UNION ALL SELECT CAST(name AS TEXT), CAST(value AS TEXT) FROM identity_provider_config \
               WHERE identity_provider_id = p.internal_id \
              ) AS f (name, value) WHERE p.realm_id = $1";
-    FLOWS = "SELECT COALESCE(f.alias, ''), 'executions', concat(e.priority, ' ', COALESCE(s.alias, e.authenticator), ' ', \
-              CASE e.requirement WHEN 0 THEN 'REQUIRED' WHEN 1 THEN 'CONDITIONAL' WHEN 2 THEN 'ALTERNATIVE' \
-               WHEN 3 THEN 'DISABLED' END) \
+    FLOWS = "SELECT COALESCE(f.alias, '') AS entity, 'executions' AS name, \
+              concat(e.priority, ' ', COALESCE(s.alias, e.authenticator), ' ', \
+               CASE e.requirement WHEN 0 THEN 'REQUIRED' WHEN 1 THEN 'CONDITIONAL' WHEN 2 THEN 'ALTERNATIVE' \
+             WHEN 3 THEN 'DISABLED' END) AS value \
              FROM authentication_flow f JOIN authentication_execution e ON e.flow_id = f.id \
              LEFT JOIN authentication_flow s ON s.id = e.auth_flow_id WHERE f.realm_id = $1";
 }
+
+const FACTS: AnyOf = AnyOf(ALL);
 
 /// A kind of entity whose settings are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,9 +147,9 @@ pub async fn facts(
     rows.iter()
         .map(|row| {
             Ok(KeycloakSetting {
-                entity: row.text(sql, 0)?,
-                field: row.text(sql, 1)?,
-                value: row.text(sql, 2)?,
+                entity: row.text(col!(FACTS.entity))?,
+                field: row.text(col!(FACTS.name))?,
+                value: row.text(col!(FACTS.value))?,
             })
         })
         .collect()

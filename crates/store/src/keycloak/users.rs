@@ -11,6 +11,7 @@ use serde::Serialize;
 use super::{KeycloakRelease, KeycloakSnapshot};
 use crate::{
     Error, Sql,
+    columns::{AnyOf, Column, col},
     source::{Row, args},
     sql::statements,
 };
@@ -26,9 +27,11 @@ macro_rules! of_users {
 macro_rules! credentials {
     ($table:literal) => {
         of_users!(
-            "CAST(COALESCE(priority, 0) AS BIGINT), id, COALESCE(type, ''), COALESCE(user_label, ''), \
-             COALESCE(created_date, 0), COALESCE(credential_data, ''), \
-             COALESCE(replace(secret_data, '__SALT__', replace(encode(salt, 'base64'), chr(10), '')), secret_data, '')",
+            "CAST(COALESCE(priority, 0) AS BIGINT) AS priority, id, COALESCE(type, '') AS kind, \
+             COALESCE(user_label, '') AS user_label, COALESCE(created_date, 0) AS created_date, \
+             COALESCE(credential_data, '') AS credential_data, \
+             COALESCE(replace(secret_data, '__SALT__', replace(encode(salt, 'base64'), chr(10), '')), \
+             secret_data, '') AS secret_data",
             $table
         )
     };
@@ -38,8 +41,9 @@ macro_rules! credentials {
 macro_rules! consents {
     ($table:literal, $scopes:literal, $parameter:literal) => {
         concat!(
-            "SELECT c.user_id, COALESCE(c.client_id, ''), COALESCE(c.created_date, 0), COALESCE(c.last_updated_date, 0), \
-             COALESCE(s.scope_id, ''), COALESCE(NULLIF(", $parameter, ", '#N A#'), '') FROM ", $table, " c LEFT JOIN ",
+            "SELECT c.user_id, COALESCE(c.client_id, '') AS client_id, COALESCE(c.created_date, 0) AS created_date, \
+             COALESCE(c.last_updated_date, 0) AS last_updated_date, COALESCE(s.scope_id, '') AS scope_id, \
+             COALESCE(NULLIF(", $parameter, ", '#N A#'), '') AS scope_parameter FROM ", $table, " c LEFT JOIN ",
             $scopes, " s ON s.user_consent_id = c.id WHERE c.user_id = ANY($1)"
         )
     };
@@ -47,43 +51,61 @@ macro_rules! consents {
 
 statements! {
     IDS = "SELECT id FROM user_entity WHERE realm_id = $1 AND id > $2 ORDER BY id LIMIT $3";
-    COUNT = "SELECT count(*) FROM user_entity WHERE realm_id = $1";
+    COUNT = "SELECT count(*) AS total FROM user_entity WHERE realm_id = $1";
     /// `|| ''` keeps the statement off the indexes of the whole realm.
-    USERS = "SELECT id, COALESCE(username, ''), COALESCE(email, ''), COALESCE(first_name, ''), COALESCE(last_name, ''), \
-             enabled, email_verified, COALESCE(created_timestamp, 0), CAST(not_before AS BIGINT), \
-             COALESCE(federation_link, ''), COALESCE(service_account_client_link, '') \
+    USERS = "SELECT id, COALESCE(username, '') AS username, COALESCE(email, '') AS email, \
+             COALESCE(first_name, '') AS first_name, COALESCE(last_name, '') AS last_name, enabled, email_verified, \
+             COALESCE(created_timestamp, 0) AS created_timestamp, CAST(not_before AS BIGINT) AS not_before, \
+             COALESCE(federation_link, '') AS federation_link, \
+             COALESCE(service_account_client_link, '') AS service_account_client_link \
              FROM user_entity WHERE realm_id || '' = $1 AND id = ANY($2)";
     /// Keycloak stores no order of an attribute's values, and reads them without one too.
-    ATTRIBUTES = "SELECT user_id, name, COALESCE(value, long_value) FROM user_attribute \
+    ATTRIBUTES = "SELECT user_id, name, COALESCE(value, long_value) AS value FROM user_attribute \
                   WHERE user_id = ANY($1) AND COALESCE(value, long_value) IS NOT NULL";
     CREDENTIALS = credentials!("credential");
     ACTIONS = of_users!("required_action", "user_required_action");
     ROLES = of_users!("role_id", "user_role_mapping");
-    GROUPS = "SELECT m.user_id, m.group_id, COALESCE(o.id, ''), COALESCE(m.membership_type = 'MANAGED', false) \
+    GROUPS = "SELECT m.user_id, m.group_id, COALESCE(o.id, '') AS org_id, \
+              COALESCE(m.membership_type = 'MANAGED', false) AS is_managed \
               FROM user_group_membership m LEFT JOIN org o ON o.group_id = m.group_id WHERE m.user_id = ANY($1)";
     LINKS = of_users!(
-        "identity_provider, COALESCE(federated_user_id, ''), COALESCE(federated_username, '')", "federated_identity"
+        "identity_provider, COALESCE(federated_user_id, '') AS subject, \
+         COALESCE(federated_username, '') AS username", "federated_identity"
     );
     CONSENTS = consents!("user_consent", "user_consent_client_scope", "s.parameter");
     OLDER_CONSENTS = consents!("user_consent", "user_consent_client_scope", "''");
 
     FEDERATED_IDS = "SELECT id FROM federated_user WHERE realm_id = $1 AND id > $2 ORDER BY id LIMIT $3";
-    FEDERATED_COUNT = "SELECT count(*) FROM federated_user WHERE realm_id = $1";
-    FEDERATED_USERS = "SELECT id, id, '', '', '', true, false, CAST(0 AS BIGINT), CAST(0 AS BIGINT), \
-                       COALESCE(storage_provider_id, ''), '' FROM federated_user WHERE realm_id = $1 AND id = ANY($2)";
-    FEDERATED_ATTRIBUTES = "SELECT user_id, name, COALESCE(value, long_value) FROM fed_user_attribute \
+    FEDERATED_COUNT = "SELECT count(*) AS total FROM federated_user WHERE realm_id = $1";
+    FEDERATED_USERS = "SELECT id, id AS username, '' AS email, '' AS first_name, '' AS last_name, true AS enabled, \
+        false AS email_verified, CAST(0 AS BIGINT) AS created_timestamp, CAST(0 AS BIGINT) AS not_before, \
+        COALESCE(storage_provider_id, '') AS federation_link, '' AS service_account_client_link \
+        FROM federated_user WHERE realm_id = $1 AND id = ANY($2)";
+    FEDERATED_ATTRIBUTES = "SELECT user_id, name, COALESCE(value, long_value) AS value FROM fed_user_attribute \
                             WHERE user_id = ANY($1) AND COALESCE(value, long_value) IS NOT NULL";
     FEDERATED_CREDENTIALS = credentials!("fed_user_credential");
     FEDERATED_ACTIONS = of_users!("required_action", "fed_user_required_action");
     FEDERATED_ROLES = of_users!("role_id", "fed_user_role_mapping");
-    FEDERATED_GROUPS = "SELECT m.user_id, m.group_id, COALESCE(o.id, ''), false FROM fed_user_group_membership m \
-                        LEFT JOIN org o ON o.group_id = m.group_id WHERE m.user_id = ANY($1)";
+    FEDERATED_GROUPS = "SELECT m.user_id, m.group_id, COALESCE(o.id, '') AS org_id, false AS is_managed \
+                        FROM fed_user_group_membership m LEFT JOIN org o ON o.group_id = m.group_id \
+                        WHERE m.user_id = ANY($1)";
     FEDERATED_LINKS = of_users!(
-        "identity_provider, COALESCE(broker_user_id, ''), COALESCE(broker_username, '')", "broker_link"
+        "identity_provider, COALESCE(broker_user_id, '') AS subject, \
+         COALESCE(broker_username, '') AS username", "broker_link"
     );
     FEDERATED_CONSENTS = consents!("fed_user_consent", "fed_user_consent_cl_scope", "s.parameter");
     OLDER_FEDERATED_CONSENTS = consents!("fed_user_consent", "fed_user_consent_cl_scope", "''");
 }
+
+// Each kind of row comes from the tables of local users and from those of federated ones.
+const USER_ROWS: AnyOf = AnyOf(&[USERS, FEDERATED_USERS]);
+const ATTRIBUTE_ROWS: AnyOf = AnyOf(&[ATTRIBUTES, FEDERATED_ATTRIBUTES]);
+const CREDENTIAL_ROWS: AnyOf = AnyOf(&[CREDENTIALS, FEDERATED_CREDENTIALS]);
+const ACTION_ROWS: AnyOf = AnyOf(&[ACTIONS, FEDERATED_ACTIONS]);
+const ROLE_ROWS: AnyOf = AnyOf(&[ROLES, FEDERATED_ROLES]);
+const GROUP_ROWS: AnyOf = AnyOf(&[GROUPS, FEDERATED_GROUPS]);
+const LINK_ROWS: AnyOf = AnyOf(&[LINKS, FEDERATED_LINKS]);
+const CONSENT_ROWS: AnyOf = AnyOf(&[CONSENTS, FEDERATED_CONSENTS, OLDER_CONSENTS, OLDER_FEDERATED_CONSENTS]);
 
 /// The release that added a scope's parameter to consents.
 const SCOPE_PARAMETERS: KeycloakRelease = KeycloakRelease(26, 7);
@@ -171,7 +193,7 @@ pub async fn count(snapshot: &KeycloakSnapshot, realm: &RealmId) -> Result<u64, 
     let mut count = 0;
     for sql in [COUNT, FEDERATED_COUNT] {
         for row in snapshot.rows(sql, args![realm.as_str()]).await? {
-            count += row.int(sql, 0)?.unsigned_abs();
+            count += row.int(col!([COUNT, FEDERATED_COUNT].total))?.unsigned_abs();
         }
     }
     Ok(count)
@@ -190,7 +212,7 @@ pub async fn ids(
         .rows(sql, args![realm.as_str(), after, limit])
         .await?
         .iter()
-        .map(|row| row.text(sql, 0))
+        .map(|row| row.text(col!([IDS, FEDERATED_IDS].id)))
         .collect()
 }
 
@@ -208,12 +230,12 @@ pub async fn load(
         }
         let sql = storage.pick(USERS, FEDERATED_USERS);
         for row in snapshot.rows_among(sql, args![realm.as_str()], &ids).await? {
-            users.insert(row.text(sql, 0)?, KeycloakUser::from_row(sql, &row)?);
+            users.insert(row.text(col!(USER_ROWS.id))?, KeycloakUser::from_row(&row)?);
         }
-        for (sql, add) in parts(storage, snapshot.version()) {
+        for Part { sql, user_id, add } in parts(storage, snapshot.version()) {
             for row in snapshot.rows_among(sql, args![], &ids).await? {
-                if let Some(user) = users.get_mut(&row.text(sql, 0)?) {
-                    add(user, sql, &row)?;
+                if let Some(user) = users.get_mut(&row.text(user_id)?) {
+                    add(user, &row)?;
                 }
             }
         }
@@ -221,47 +243,75 @@ pub async fn load(
     Ok(ids.iter().filter_map(|id| users.remove(id)).collect())
 }
 
-/// Adds a row to its user.
-type Add = fn(&mut KeycloakUser, Sql, &Row) -> Result<(), Error>;
+/// A table whose rows add to a user.
+struct Part {
+    sql: Sql,
+    user_id: Column<'static>,
+    add: fn(&mut KeycloakUser, &Row) -> Result<(), Error>,
+}
 
-fn parts(storage: UserTables, version: KeycloakRelease) -> [(Sql, Add); 7] {
+fn parts(storage: UserTables, version: KeycloakRelease) -> [Part; 7] {
     let consents = if version >= SCOPE_PARAMETERS {
         storage.pick(CONSENTS, FEDERATED_CONSENTS)
     } else {
         storage.pick(OLDER_CONSENTS, OLDER_FEDERATED_CONSENTS)
     };
     [
-        (storage.pick(ATTRIBUTES, FEDERATED_ATTRIBUTES), KeycloakUser::add_attribute),
-        (storage.pick(CREDENTIALS, FEDERATED_CREDENTIALS), KeycloakUser::add_credential),
-        (storage.pick(ACTIONS, FEDERATED_ACTIONS), KeycloakUser::add_action),
-        (storage.pick(ROLES, FEDERATED_ROLES), KeycloakUser::add_role),
-        (storage.pick(GROUPS, FEDERATED_GROUPS), KeycloakUser::add_group),
-        (storage.pick(LINKS, FEDERATED_LINKS), KeycloakUser::add_link),
-        (consents, KeycloakUser::add_consent),
+        Part {
+            sql: storage.pick(ATTRIBUTES, FEDERATED_ATTRIBUTES),
+            user_id: col!(ATTRIBUTE_ROWS.user_id),
+            add: KeycloakUser::add_attribute,
+        },
+        Part {
+            sql: storage.pick(CREDENTIALS, FEDERATED_CREDENTIALS),
+            user_id: col!(CREDENTIAL_ROWS.user_id),
+            add: KeycloakUser::add_credential,
+        },
+        Part {
+            sql: storage.pick(ACTIONS, FEDERATED_ACTIONS),
+            user_id: col!(ACTION_ROWS.user_id),
+            add: KeycloakUser::add_action,
+        },
+        Part {
+            sql: storage.pick(ROLES, FEDERATED_ROLES),
+            user_id: col!(ROLE_ROWS.user_id),
+            add: KeycloakUser::add_role,
+        },
+        Part {
+            sql: storage.pick(GROUPS, FEDERATED_GROUPS),
+            user_id: col!(GROUP_ROWS.user_id),
+            add: KeycloakUser::add_group,
+        },
+        Part {
+            sql: storage.pick(LINKS, FEDERATED_LINKS),
+            user_id: col!(LINK_ROWS.user_id),
+            add: KeycloakUser::add_link,
+        },
+        Part { sql: consents, user_id: col!(CONSENT_ROWS.user_id), add: KeycloakUser::add_consent },
     ]
 }
 
 impl KeycloakUser {
-    fn from_row(sql: Sql, row: &Row) -> Result<Self, Error> {
+    fn from_row(row: &Row) -> Result<Self, Error> {
         Ok(Self {
-            id: row.text(sql, 0)?,
-            username: row.text(sql, 1)?,
-            email: row.text(sql, 2)?,
-            first_name: row.text(sql, 3)?,
-            last_name: row.text(sql, 4)?,
-            enabled: row.bool(sql, 5)?,
-            email_verified: row.bool(sql, 6)?,
-            created_timestamp: row.int(sql, 7)?,
-            not_before: row.int(sql, 8)?,
-            federation_link: row.text(sql, 9)?,
-            service_account_client: row.text(sql, 10)?,
+            id: row.text(col!(USER_ROWS.id))?,
+            username: row.text(col!(USER_ROWS.username))?,
+            email: row.text(col!(USER_ROWS.email))?,
+            first_name: row.text(col!(USER_ROWS.first_name))?,
+            last_name: row.text(col!(USER_ROWS.last_name))?,
+            enabled: row.bool(col!(USER_ROWS.enabled))?,
+            email_verified: row.bool(col!(USER_ROWS.email_verified))?,
+            created_timestamp: row.int(col!(USER_ROWS.created_timestamp))?,
+            not_before: row.int(col!(USER_ROWS.not_before))?,
+            federation_link: row.text(col!(USER_ROWS.federation_link))?,
+            service_account_client: row.text(col!(USER_ROWS.service_account_client_link))?,
             ..Self::default()
         })
     }
 
-    fn add_attribute(&mut self, sql: Sql, row: &Row) -> Result<(), Error> {
-        let name = row.text(sql, 1)?;
-        let value = row.text(sql, 2)?;
+    fn add_attribute(&mut self, row: &Row) -> Result<(), Error> {
+        let name = row.text(col!(ATTRIBUTE_ROWS.name))?;
+        let value = row.text(col!(ATTRIBUTE_ROWS.value))?;
         if name == FEDERATED_NOT_BEFORE && UserTables::of(&self.id) == UserTables::Federated {
             self.not_before = value.parse().unwrap_or(self.not_before);
         }
@@ -269,52 +319,56 @@ impl KeycloakUser {
         Ok(())
     }
 
-    fn add_credential(&mut self, sql: Sql, row: &Row) -> Result<(), Error> {
+    fn add_credential(&mut self, row: &Row) -> Result<(), Error> {
         self.credentials.push(Credential {
-            priority: row.int(sql, 1)?,
-            id: row.text(sql, 2)?,
-            kind: row.text(sql, 3)?,
-            user_label: row.text(sql, 4)?,
-            created_date: row.int(sql, 5)?,
-            credential_data: row.text(sql, 6)?,
-            secret_data: row.text(sql, 7)?,
+            priority: row.int(col!(CREDENTIAL_ROWS.priority))?,
+            id: row.text(col!(CREDENTIAL_ROWS.id))?,
+            kind: row.text(col!(CREDENTIAL_ROWS.kind))?,
+            user_label: row.text(col!(CREDENTIAL_ROWS.user_label))?,
+            created_date: row.int(col!(CREDENTIAL_ROWS.created_date))?,
+            credential_data: row.text(col!(CREDENTIAL_ROWS.credential_data))?,
+            secret_data: row.text(col!(CREDENTIAL_ROWS.secret_data))?,
         });
         self.credentials.sort();
         Ok(())
     }
 
-    fn add_action(&mut self, sql: Sql, row: &Row) -> Result<(), Error> {
-        self.required_actions.insert(row.text(sql, 1)?);
+    fn add_action(&mut self, row: &Row) -> Result<(), Error> {
+        self.required_actions.insert(row.text(col!(ACTION_ROWS.required_action))?);
         Ok(())
     }
 
-    fn add_role(&mut self, sql: Sql, row: &Row) -> Result<(), Error> {
-        self.roles.insert(row.id(sql, 1)?);
+    fn add_role(&mut self, row: &Row) -> Result<(), Error> {
+        self.roles.insert(row.id(col!(ROLE_ROWS.role_id))?);
         Ok(())
     }
 
     /// An organization's members are those of a hidden group.
-    fn add_group(&mut self, sql: Sql, row: &Row) -> Result<(), Error> {
-        let organization: OrganizationId = row.id(sql, 2)?;
+    fn add_group(&mut self, row: &Row) -> Result<(), Error> {
+        let organization: OrganizationId = row.id(col!(GROUP_ROWS.org_id))?;
         if organization.is_empty() {
-            self.groups.insert(row.id(sql, 1)?);
+            self.groups.insert(row.id(col!(GROUP_ROWS.group_id))?);
         } else {
-            self.organizations.insert(organization, row.bool(sql, 3)?);
+            self.organizations.insert(organization, row.bool(col!(GROUP_ROWS.is_managed))?);
         }
         Ok(())
     }
 
-    fn add_link(&mut self, sql: Sql, row: &Row) -> Result<(), Error> {
-        self.links.insert(row.text(sql, 1)?, (row.text(sql, 2)?, row.text(sql, 3)?));
+    fn add_link(&mut self, row: &Row) -> Result<(), Error> {
+        self.links.insert(
+            row.text(col!(LINK_ROWS.identity_provider))?,
+            (row.text(col!(LINK_ROWS.subject))?, row.text(col!(LINK_ROWS.username))?),
+        );
         Ok(())
     }
 
-    fn add_consent(&mut self, sql: Sql, row: &Row) -> Result<(), Error> {
-        let consent = self.consents.entry(row.id(sql, 1)?).or_default();
-        (consent.created, consent.updated) = (row.int(sql, 2)?, row.int(sql, 3)?);
-        let scope: ScopeId = row.id(sql, 4)?;
+    fn add_consent(&mut self, row: &Row) -> Result<(), Error> {
+        let consent = self.consents.entry(row.id(col!(CONSENT_ROWS.client_id))?).or_default();
+        consent.created = row.int(col!(CONSENT_ROWS.created_date))?;
+        consent.updated = row.int(col!(CONSENT_ROWS.last_updated_date))?;
+        let scope: ScopeId = row.id(col!(CONSENT_ROWS.scope_id))?;
         if !scope.is_empty() {
-            consent.scopes.insert((scope, row.text(sql, 5)?));
+            consent.scopes.insert((scope, row.text(col!(CONSENT_ROWS.scope_parameter))?));
         }
         Ok(())
     }

@@ -3,11 +3,11 @@
 use keyraft_model::{ComponentId, RealmId, UnixMs};
 
 use super::{KeycloakRelease, KeycloakSnapshot};
-use crate::{Error, source::args, sql::statements};
+use crate::{Error, columns::col, source::args, sql::statements};
 
 statements! {
-    LIST = "SELECT w.workflow_id, w.resource_id, COALESCE(w.scheduled_step_id, ''), \
-        COALESCE(w.scheduled_step_timestamp, 0) \
+    LIST = "SELECT w.workflow_id, w.resource_id, COALESCE(w.scheduled_step_id, '') AS step_id, \
+        COALESCE(w.scheduled_step_timestamp, 0) AS due_ms \
         FROM workflow_state w JOIN component c ON c.id = w.workflow_id WHERE c.realm_id = $1 \
         ORDER BY w.execution_id LIMIT $2";
 }
@@ -43,10 +43,10 @@ pub async fn list(snapshot: &KeycloakSnapshot, realm: &RealmId) -> Result<Vec<Sc
         .await?;
     let steps = rows.into_iter().map(|row| {
         Ok(ScheduledStep {
-            workflow: row.id(LIST, 0)?,
-            resource: row.text(LIST, 1)?,
-            step: row.id(LIST, 2)?,
-            due: UnixMs(row.int(LIST, 3)?),
+            workflow: row.id(col!(LIST.workflow_id))?,
+            resource: row.text(col!(LIST.resource_id))?,
+            step: row.id(col!(LIST.step_id))?,
+            due: UnixMs(row.int(col!(LIST.due_ms))?),
         })
     });
     steps.collect()

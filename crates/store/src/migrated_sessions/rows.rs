@@ -11,7 +11,9 @@ use super::lists::among;
 use crate::{
     Db, DbFlavor, Error, Isolation, ReadSource as _, Sql, Tx,
     broker_sessions::BrokerSessionKey,
-    bulk, doc, realms,
+    bulk,
+    columns::{AnyOf, col},
+    doc, realms,
     sessions::{self, SessionRow},
     source::{Arg, Row, args},
     sql::statements,
@@ -36,7 +38,8 @@ statements! {
                       AND user_id >= $2 ORDER BY user_id LIMIT $3) RETURNING user_id";
     DELETE_DELIVERY = "DELETE FROM outbox WHERE id = $1";
     /// `|| ''` keeps the database from probing the index for every combination of the two lists.
-    BROKERED = "SELECT b.realm_id, b.usr_id, b.sid, b.alias, b.subject, b.upstream_sid, b.sealed, COALESCE(t.sealed, '') \
+    BROKERED = "SELECT b.realm_id, b.usr_id, b.sid, b.alias, b.subject, b.upstream_sid, b.sealed, \
+                COALESCE(t.sealed, '') AS sealed_tokens \
                 FROM broker_session b LEFT JOIN broker_session_token t \
                  ON t.realm_id = b.realm_id AND t.usr_id = b.usr_id AND t.sid = b.sid AND t.alias = b.alias \
                 WHERE b.realm_id = $1 AND b.usr_id IN ($2) AND b.sid || '' IN ($3)";
@@ -48,6 +51,9 @@ statements! {
                     VALUES ($1, $2, $3, $4, $5, $6, $7, $8)";
     PUT_TOKENS = "INSERT INTO broker_session_token (realm_id, usr_id, sid, alias, sealed) VALUES ($1, $2, $3, $4, $5)";
 }
+
+/// The statements that return the key of a brokered session.
+const WITH_BROKERED_KEY: AnyOf = AnyOf(&[BROKERED, BROKERED_KEYS]);
 
 const ANALYZE: Sql = Sql::new(
     "keyraft_store::migrated_sessions::rows::ANALYZE",
@@ -82,13 +88,15 @@ pub async fn not_before(db: &Db, realm: &RealmId, users: &[&UserId]) -> Result<H
     }
     let ids: Vec<_> = users.iter().map(|user| [user.as_str()]).collect();
     let rows = read(db, among(USERS, &[realm.as_str().into()], &ids)).await?;
-    rows.iter().map(|row| Ok((row.id(USERS, 0)?, doc::read::<User>(USERS, row, 1)?.not_before))).collect()
+    rows.iter()
+        .map(|row| Ok((row.id(col!(USERS.id))?, doc::read::<User>(row, col!(USERS.doc))?.not_before)))
+        .collect()
 }
 
 /// Returns the documents that a migration has stored under the ids of `sessions`, unless a flush has replaced them.
 pub async fn docs(db: &Db, sessions: &[SessionRow]) -> Result<HashSet<String>, Error> {
     let sids: Vec<_> = sessions.iter().map(|row| [row.sid.as_str()]).collect();
-    read(db, among(DOCS, &[], &sids)).await?.iter().map(|row| row.text(DOCS, 0)).collect()
+    read(db, among(DOCS, &[], &sids)).await?.iter().map(|row| row.text(col!(DOCS.doc))).collect()
 }
 
 /// Inserts or replaces sessions. No two may have the same `sid` and kind.
@@ -114,7 +122,7 @@ pub async fn keys(
 ) -> Result<Vec<(String, String)>, Error> {
     let rows =
         db.rows(KEYS.uncached(), args![realm.as_str(), offline, &after.0, &after.1, KEYS_PAGE]).await?;
-    rows.iter().map(|row| Ok((row.text(KEYS, 0)?, row.text(KEYS, 1)?))).collect()
+    rows.iter().map(|row| Ok((row.text(col!(KEYS.user_id))?, row.text(col!(KEYS.sid))?))).collect()
 }
 
 /// Deletes sessions, and Keycloak's ids of those that have no session of the other kind.
@@ -129,8 +137,12 @@ pub async fn delete(tx: &Tx, realm: &RealmId, offline: bool, sids: &[&str]) -> R
 pub async fn delete_fences(db: &Db, realm: &RealmId) -> Result<(), Error> {
     let mut next = Some(String::new());
     while let Some(from) = &next {
-        next =
-            db.write(async |tx| realms::delete_batch(&tx, DELETE_FENCES, realm.as_str(), from).await).await?;
+        next = db
+            .write(async |tx| {
+                realms::delete_batch(&tx, DELETE_FENCES, col!(DELETE_FENCES.user_id), realm.as_str(), from)
+                    .await
+            })
+            .await?;
     }
     Ok(())
 }
@@ -149,14 +161,14 @@ pub async fn brokered(
     let keys: Vec<_> = keys.iter().map(|key| [key.user.as_str(), key.sid.as_str()]).collect();
     let rows = read(db, among(BROKERED, &[realm.as_str().into()], &keys)).await?;
     let brokered = |row: &Row| {
-        let key = brokered_key(BROKERED, row)?;
-        let text = |column| row.text(BROKERED, column);
+        let key = brokered_key(row)?;
+
         Ok(BrokeredSessionRow {
             key,
-            subject: text(4)?,
-            upstream_sid: text(5)?,
-            id_token: text(6)?,
-            tokens: text(7)?,
+            subject: row.text(col!(BROKERED.subject))?,
+            upstream_sid: row.text(col!(BROKERED.upstream_sid))?,
+            id_token: row.text(col!(BROKERED.sealed))?,
+            tokens: row.text(col!(BROKERED.sealed_tokens))?,
         })
     };
     rows.iter().map(brokered).collect()
@@ -192,7 +204,7 @@ pub async fn brokered_keys(
 ) -> Result<Vec<BrokerSessionKey>, Error> {
     let [user, sid, alias] = after.map_or([""; 3], |key| [key.user.as_str(), &key.sid, &key.alias]);
     let rows = db.rows(BROKERED_KEYS.uncached(), args![realm.as_str(), user, sid, alias, KEYS_PAGE]).await?;
-    rows.iter().map(|row| brokered_key(BROKERED_KEYS, row)).collect()
+    rows.iter().map(brokered_key).collect()
 }
 
 /// Deletes brokered sessions with their tokens.
@@ -215,12 +227,12 @@ pub async fn refresh_statistics(db: &Db) -> Result<(), Error> {
     db.write_long(Isolation::Serializable, async |tx| tx.exec(ANALYZE, Vec::new()).await.map(drop)).await
 }
 
-fn brokered_key(sql: Sql, row: &Row) -> Result<BrokerSessionKey, Error> {
+fn brokered_key(row: &Row) -> Result<BrokerSessionKey, Error> {
     Ok(BrokerSessionKey {
-        realm: row.id(sql, 0)?,
-        user: row.id(sql, 1)?,
-        sid: row.text(sql, 2)?,
-        alias: row.text(sql, 3)?,
+        realm: row.id(col!(WITH_BROKERED_KEY.realm_id))?,
+        user: row.id(col!(WITH_BROKERED_KEY.usr_id))?,
+        sid: row.text(col!(WITH_BROKERED_KEY.sid))?,
+        alias: row.text(col!(WITH_BROKERED_KEY.alias))?,
     })
 }
 

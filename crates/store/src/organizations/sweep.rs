@@ -7,6 +7,7 @@ use keyraft_model::{OrganizationId, RealmId};
 
 use crate::{
     Db, Error, ReadSource, Tx,
+    columns::col,
     dependents::{BATCH, Rows},
     doc,
     source::args,
@@ -34,7 +35,7 @@ pub(super) async fn begin(tx: &Tx, realm: &RealmId, id: &OrganizationId) -> Resu
 /// [`Error::Unavailable`]; the next call continues the work.
 pub async fn sweep(db: &Db) -> Result<(), Error> {
     for row in db.rows(MARKED, args![]).await? {
-        let (realm, id): (RealmId, OrganizationId) = doc::read(MARKED, &row, 0)?;
+        let (realm, id): (RealmId, OrganizationId) = doc::read(&row, col!(MARKED.doc))?;
         let realm = &realm;
         let id = &id;
         while !db.write(async |tx| step(&tx, realm, id).await).await? {}

@@ -4,20 +4,28 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use keyraft_model::RealmId;
 
-use super::{CompositeChange, JournalDelta, JournalPosition, MARK, MAX_ENTRIES};
+use super::{CompositeChange, JournalDelta, JournalPosition, MARK, MAX_ENTRIES, entries_to_read};
 use crate::{
-    Error, ReadSource, RealmParts, identity_providers,
+    Error, ReadSource, RealmParts,
+    columns::col,
+    identity_providers,
     realm_parts::Rows,
     source::{Row, args},
     sql::statements,
 };
 
 statements! {
-    /// The columns are those of `realm_parts`. `CROSS JOIN` makes SQLite start from the entries.
-    FIND = "WITH entry AS (SELECT seq, id, kind, entity, parent, ver FROM realm_journal \
-             WHERE realm_id = $1 AND seq >= $2 AND (seq > $2 OR id = '') ORDER BY seq LIMIT 1025), \
+    /// The columns are those of [`PARTS`](crate::realm_parts::PARTS). `CROSS JOIN` makes SQLite start from the entries.
+    ///
+    /// | `part` | `id` | `content` | `number` | `label` | `sublabel` |
+    /// |---|---|---|---|---|---|
+    /// | `realm` | its id | | its version | | |
+    /// | `journal` | the change | the entity | `seq` | the entry's kind | the version that it raised the realm to |
+    /// | `link` | the parent role | the child role | 1 if the composite exists | the change | |
+    pub(crate) FIND = concat!("WITH entry AS (SELECT seq, id, kind, entity, parent, ver FROM realm_journal \
+             WHERE realm_id = $1 AND seq >= $2 AND (seq > $2 OR id = '') ORDER BY seq LIMIT ", entries_to_read!(), "), \
             named AS (SELECT DISTINCT kind, entity FROM entry) \
-        SELECT id, '', ver, 'realm', '', '' FROM realm WHERE id = $1 \
+        SELECT id, '' AS content, ver AS number, 'realm' AS part, '' AS label, '' AS sublabel FROM realm WHERE id = $1 \
         UNION ALL SELECT id, entity, seq, 'journal', kind, CAST(ver AS TEXT) FROM entry \
         UNION ALL SELECT e.parent, e.entity, (SELECT count(*) FROM role_composite x WHERE x.realm_id = $1 \
          AND x.role_id = e.parent AND x.child_id = e.entity), 'link', e.id, '' FROM entry e WHERE e.kind = 'composite' \
@@ -32,7 +40,7 @@ statements! {
         UNION ALL SELECT x.id, x.doc, 0, 'organization', '', '' FROM named e CROSS JOIN org x \
          WHERE e.kind = 'entity' AND x.realm_id = $1 AND x.id = e.entity \
         UNION ALL SELECT x.alias, x.doc, x.pos, x.list, '', '' FROM named e CROSS JOIN identity_provider x \
-         WHERE e.kind = 'provider' AND x.realm_id = $1 AND x.alias = e.entity";
+         WHERE e.kind = 'provider' AND x.realm_id = $1 AND x.alias = e.entity");
 }
 
 /// Reads, from one snapshot, what has changed in a realm since `from`. `None` means that the whole realm must be read.
@@ -41,16 +49,16 @@ pub async fn since(
     realm: &RealmId,
     from: &JournalPosition,
 ) -> Result<Option<JournalDelta>, Error> {
-    let mut rows = Rows::by_part(FIND, on.rows(FIND, args![realm.as_str(), from.seq]).await?)?;
-    let Some(ver) = rows.list("realm", |row| row.int(FIND, 2))?.pop() else { return Ok(None) };
+    let mut rows = Rows::by_part(on.rows(FIND, args![realm.as_str(), from.seq]).await?)?;
+    let Some(ver) = rows.list("realm", |row| row.int(col!(FIND.number)))?.pop() else { return Ok(None) };
     let entries = rows.take("journal");
     let Some(Changed { ids, aliases }) = changed(from, ver, &entries)? else { return Ok(None) };
     let mut composites = BTreeMap::new();
     for row in rows.take("link") {
-        let parent = row.text(FIND, 0)?;
+        let parent = row.text(col!(FIND.id))?;
         // A role that is read has its latest composites.
-        if !from.pending.contains(&row.text(FIND, 4)?) && !ids.contains(&parent) {
-            composites.insert((parent, row.text(FIND, 1)?), row.int(FIND, 2)? > 0);
+        if !from.pending.contains(&row.text(col!(FIND.label))?) && !ids.contains(&parent) {
+            composites.insert((parent, row.text(col!(FIND.content))?), row.int(col!(FIND.number))? > 0);
         }
     }
     let composites = composites
@@ -66,7 +74,7 @@ pub async fn since(
     roles.retain(|role| ids.contains(role.id.as_str()));
     groups.retain(|group| ids.contains(group.id.as_str()));
     organizations.retain(|organization| ids.contains(organization.id.as_str()));
-    let to = JournalPosition::of(ver, FIND, &entries)?;
+    let to = JournalPosition::of(ver, &entries)?;
     Ok(Some(JournalDelta { to, ids, roles, groups, organizations, providers, composites }))
 }
 
@@ -94,21 +102,21 @@ fn changed(from: &JournalPosition, ver: i64, entries: &[Row]) -> Result<Option<C
     let mut seen = BTreeSet::new();
     let mut versions = BTreeSet::new();
     for row in entries {
-        let id = row.text(FIND, 0)?;
+        let id = row.text(col!(FIND.id))?;
         if from.pending.contains(&id) {
             seen.insert(id);
             continue;
         }
-        let entity = row.text(FIND, 1)?;
-        match row.text(FIND, 4)?.as_str() {
-            MARK => drop(marks.insert(row.int(FIND, 2)?, entity)),
+        let entity = row.text(col!(FIND.content))?;
+        match row.text(col!(FIND.label))?.as_str() {
+            MARK => drop(marks.insert(row.int(col!(FIND.number))?, entity)),
             "entity" => drop(changed.ids.insert(entity)),
             "provider" => drop(changed.aliases.insert(entity)),
             "composite" => {}
             // Also a kind of a later release.
             _ => return Ok(None),
         }
-        versions.extend(row.text(FIND, 5)?.parse::<i64>().ok().filter(|raised| *raised != 0));
+        versions.extend(row.text(col!(FIND.sublabel))?.parse::<i64>().ok().filter(|raised| *raised != 0));
     }
     let continues = match marks.first_key_value() {
         Some((1, _)) | None if from.seq == 0 => from.mark.is_empty(),

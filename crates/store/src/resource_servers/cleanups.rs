@@ -7,7 +7,8 @@ use keyraft_model::{ClientUuid, RealmId, ScopeId, UserId};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Error, ReadSource as _, Tx, doc, source::args, sql::statements, users::search::substring_pattern,
+    Error, ReadSource as _, Tx, columns::col, doc, source::args, sql::statements,
+    users::search::substring_pattern,
 };
 
 statements! {
@@ -51,12 +52,15 @@ pub(crate) async fn record(tx: &Tx, realm: &RealmId, deleted: &DeletedEntity) ->
         let mut args = args![realm.as_str(), subject, from.as_str(), i64::from(PAGE)];
         args.extend(mentioned.as_deref().map(|id| substring_pattern(id).into()));
         let rows = tx.rows(sql, args).await?;
-        let clients = rows.iter().map(|row| row.id(sql, 0)).collect::<Result<Vec<ClientUuid>, _>>()?;
+        let clients = rows
+            .iter()
+            .map(|row| row.id(col!([SERVERS_OF_SUBJECT, SERVERS_OF_POLICY].client_id)))
+            .collect::<Result<Vec<ClientUuid>, _>>()?;
         for client in &clients {
             let Some(row) = tx.row(NEXT_REV, args![realm.as_str(), client.as_str()]).await? else { continue };
             tx.exec(
                 INSERT,
-                args![realm.as_str(), client.as_str(), row.int(NEXT_REV, 0)?, doc::write(deleted)?],
+                args![realm.as_str(), client.as_str(), row.int(col!(NEXT_REV.rev))?, doc::write(deleted)?],
             )
             .await?;
             super::touch(tx, realm, client);
@@ -73,8 +77,8 @@ pub async fn pending(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> Result<Ve
     loop {
         let rows = tx.rows(PENDING, args![realm.as_str(), client.as_str(), after, i64::from(PAGE)]).await?;
         for row in &rows {
-            all.push(doc::read(PENDING, row, 0)?);
-            after = row.int(PENDING, 1)?;
+            all.push(doc::read(row, col!(PENDING.doc))?);
+            after = row.int(col!(PENDING.rev))?;
         }
         if rows.len() < PAGE.into() {
             return Ok(all);

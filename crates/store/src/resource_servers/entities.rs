@@ -7,7 +7,9 @@ use keyraft_model::{
 
 use super::KEPT_REVS;
 use crate::{
-    Error, ReadSource as _, Sql, Tx, bulk, doc,
+    Error, ReadSource as _, Sql, Tx, bulk,
+    columns::{AnyOf, col},
+    doc,
     source::{Row, args},
     sql::statements,
 };
@@ -73,6 +75,9 @@ statements! {
     REMOVALS = "SELECT doc FROM authz_removal WHERE realm_id = $1 AND client_id = $2 AND rev > $3 ORDER BY rev LIMIT $4";
 }
 
+/// The statements that return entities.
+const PAGES: AnyOf = AnyOf(&[PAGE_OF_SCOPES, PAGE_OF_RESOURCES, PAGE_OF_POLICIES, PAGE_OF_TICKETS]);
+
 /// The number of rows that one statement reads.
 const PAGE: u16 = 1_000;
 /// The number of rows that one statement deletes.
@@ -86,12 +91,12 @@ pub async fn written_since(
     since: i64,
     each: &mut (dyn FnMut(AuthorizationEntity) + Send),
 ) -> Result<(), Error> {
-    type Reader = fn(Sql, &Row) -> Result<AuthorizationEntity, Error>;
+    type Reader = fn(&Row) -> Result<AuthorizationEntity, Error>;
     let tables: [(Sql, Reader); 4] = [
-        (PAGE_OF_SCOPES, |sql, row| doc::read(sql, row, 0).map(AuthorizationEntity::Scope)),
-        (PAGE_OF_RESOURCES, |sql, row| doc::read(sql, row, 0).map(AuthorizationEntity::Resource)),
-        (PAGE_OF_POLICIES, |sql, row| doc::read(sql, row, 0).map(AuthorizationEntity::Policy)),
-        (PAGE_OF_TICKETS, |sql, row| doc::read(sql, row, 0).map(AuthorizationEntity::Ticket)),
+        (PAGE_OF_SCOPES, |row| doc::read(row, col!(PAGES.doc)).map(AuthorizationEntity::Scope)),
+        (PAGE_OF_RESOURCES, |row| doc::read(row, col!(PAGES.doc)).map(AuthorizationEntity::Resource)),
+        (PAGE_OF_POLICIES, |row| doc::read(row, col!(PAGES.doc)).map(AuthorizationEntity::Policy)),
+        (PAGE_OF_TICKETS, |row| doc::read(row, col!(PAGES.doc)).map(AuthorizationEntity::Ticket)),
     ];
     for (sql, read) in tables {
         let mut after = Some((since + 1, String::new()));
@@ -100,10 +105,10 @@ pub async fn written_since(
                 .rows(sql.uncached(), args![realm.as_str(), client.as_str(), rev, id, i64::from(PAGE)])
                 .await?;
             for row in &rows {
-                each(read(sql, row)?);
+                each(read(row)?);
             }
             if let Some(last) = rows.get(usize::from(PAGE) - 1) {
-                after = Some((last.int(sql, 1)?, last.text(sql, 2)?));
+                after = Some((last.int(col!(PAGES.rev))?, last.text(col!(PAGES.id))?));
             }
         }
     }
@@ -121,7 +126,7 @@ pub async fn removed_since(
 ) -> Result<Vec<EntityId>, Error> {
     let mut removed = Vec::new();
     for row in tx.rows(REMOVALS, args![realm.as_str(), client.as_str(), since, KEPT_REVS]).await? {
-        removed.extend(doc::read::<Vec<EntityId>>(REMOVALS, &row, 0)?);
+        removed.extend(doc::read::<Vec<EntityId>>(&row, col!(REMOVALS.doc))?);
     }
     Ok(removed)
 }

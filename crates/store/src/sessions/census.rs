@@ -6,7 +6,7 @@
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
 use super::LoadPage;
-use crate::{Error, ReadSource, source::args, sql::statements};
+use crate::{Error, ReadSource, columns::col, source::args, sql::statements};
 
 /// The condition that no fence of the realm or of the user ends the session `s`, or its part for these clients.
 macro_rules! is_not_fenced {
@@ -34,11 +34,11 @@ macro_rules! client_sessions {
 
 statements! {
     COUNT_OF_CLIENT = concat!(
-        "SELECT count(*) ", client_sessions!(), "c.client_id = $3 AND c.offline = $4 AND ",
+        "SELECT count(*) AS total ", client_sessions!(), "c.client_id = $3 AND c.offline = $4 AND ",
         is_not_fenced!("'', c.client_id")
     );
     COUNT_BY_CLIENT = concat!(
-        "SELECT c.client_id, c.offline, count(*) ", client_sessions!(), is_not_fenced!("'', c.client_id"),
+        "SELECT c.client_id, c.offline, count(*) AS total ", client_sessions!(), is_not_fenced!("'', c.client_id"),
         " GROUP BY c.client_id, c.offline"
     );
     ROW_BEYOND_OF_REALM = "SELECT sid FROM user_session_client WHERE realm_id = $1 \
@@ -79,7 +79,7 @@ pub async fn count_of_client(
     // The best join depends on the client's share of the table, so the statement is planned each time.
     let sql = COUNT_OF_CLIENT.uncached();
     let row = on.row(sql, args![realm.as_str(), now.0, client.as_str(), offline]).await?;
-    row.map_or(Ok(0), |row| Ok(row.int(sql, 0)?.unsigned_abs()))
+    row.map_or(Ok(0), |row| Ok(row.int(col!(COUNT_OF_CLIENT.total))?.unsigned_abs()))
 }
 
 /// Counts the sessions that are live at `now`, for each client of a realm that has any.
@@ -92,9 +92,9 @@ pub async fn count_by_client(
     let mut counts = Vec::new();
     for row in on.rows(sql, args![realm.as_str(), now.0]).await? {
         counts.push(ClientCount {
-            client: row.id(sql, 0)?,
-            offline: row.bool(sql, 1)?,
-            count: row.int(sql, 2)?.unsigned_abs(),
+            client: row.id(col!(COUNT_BY_CLIENT.client_id))?,
+            offline: row.bool(col!(COUNT_BY_CLIENT.offline))?,
+            count: row.int(col!(COUNT_BY_CLIENT.total))?.unsigned_abs(),
         });
     }
     Ok(counts)
@@ -132,7 +132,11 @@ pub async fn keys_of_client(
 ) -> Result<Vec<(UserId, String)>, Error> {
     let sql = KEYS_OF_CLIENT.uncached();
     let args = args![realm.as_str(), now.0, client.as_str(), offline, &page.after.1, page.limit];
-    on.rows(sql, args).await?.iter().map(|row| Ok((row.id(sql, 0)?, row.text(sql, 1)?))).collect()
+    on.rows(sql, args)
+        .await?
+        .iter()
+        .map(|row| Ok((row.id(col!(KEYS_OF_CLIENT.user_id))?, row.text(col!(KEYS_OF_CLIENT.sid))?)))
+        .collect()
 }
 
 /// Returns the user and `sid` of the rows of [`super::list_of_realm`] that no fence ends as a whole.
@@ -146,5 +150,9 @@ pub async fn keys_of_realm(
     let sql = KEYS_OF_REALM.uncached();
     let (user, sid) = &page.after;
     let args = args![realm.as_str(), now.0, offline, user, sid, page.limit];
-    on.rows(sql, args).await?.iter().map(|row| Ok((row.id(sql, 0)?, row.text(sql, 1)?))).collect()
+    on.rows(sql, args)
+        .await?
+        .iter()
+        .map(|row| Ok((row.id(col!(KEYS_OF_REALM.user_id))?, row.text(col!(KEYS_OF_REALM.sid))?)))
+        .collect()
 }

@@ -2,8 +2,8 @@
 
 use keyraft_model::{RealmId, UnixMs, UserId};
 
-use super::{FenceRow, version, wide};
-use crate::{Error, ReadSource, Tx, source::args, sql::statements};
+use super::{FenceRow, RowVersion, wide};
+use crate::{Error, ReadSource, Tx, columns::col, source::args, sql::statements};
 
 statements! {
     PUT = "INSERT INTO session_fence (realm_id, user_id, client_id, offline, at_ms, epoch, idx) \
@@ -44,11 +44,14 @@ pub async fn fences_over(
         for row in on.rows(sql, args).await? {
             fences.push(FenceRow {
                 realm: realm.clone(),
-                user: some(row.text(FIND_OVER, 0)?).map(UserId::from),
-                client: some(row.text(FIND_OVER, 1)?).map(Into::into),
-                offline: row.bool(FIND_OVER, 2)?,
-                at: UnixMs(row.int(FIND_OVER, 3)?),
-                version: version(FIND_OVER, &row, 4)?,
+                user: some(row.text(col!(FIND_OVER.user_id))?).map(UserId::from),
+                client: some(row.text(col!(FIND_OVER.client_id))?).map(Into::into),
+                offline: row.bool(col!(FIND_OVER.offline))?,
+                at: UnixMs(row.int(col!(FIND_OVER.at_ms))?),
+                version: RowVersion {
+                    epoch: row.int(col!(FIND_OVER.epoch))?,
+                    index: row.int(col!(FIND_OVER.idx))?,
+                },
             });
         }
     }

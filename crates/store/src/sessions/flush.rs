@@ -6,7 +6,9 @@ use keyraft_model::RealmId;
 
 use super::{BUCKETS, DeliveryRow, FenceRow, RowVersion, SessionRow, SignIn, bucket, fences, sign_ins, wide};
 use crate::{
-    Db, Error, ReadSource, Tx, realm_migrations,
+    Db, Error, ReadSource, Tx,
+    columns::col,
+    realm_migrations,
     source::{Arg, args},
     sql::statements,
 };
@@ -103,8 +105,8 @@ pub async fn flush(db: &Db, batch: &FlushBatch) -> Result<FlushOutcome, Error> {
 /// It is committed with the rows, so it is still true after a failover or a restore has lost later commits.
 pub async fn complete_up_to(on: &impl ReadSource) -> Result<Option<RowVersion>, Error> {
     let Some(row) = on.row(FIND_COMPLETE, args![COMPLETE]).await? else { return Ok(None) };
-    let index = row.int(FIND_COMPLETE, 1)?;
-    let epoch = row.text(FIND_COMPLETE, 0)?.parse().ok();
+    let index = row.int(col!(FIND_COMPLETE.ver))?;
+    let epoch = row.text(col!(FIND_COMPLETE.doc))?.parse().ok();
     Ok(epoch.map(|epoch| RowVersion { epoch, index }))
 }
 
@@ -133,7 +135,13 @@ pub(crate) async fn exclude_flushes(tx: &Tx) -> Result<(), Error> {
 
 pub(super) async fn find_position(on: &impl ReadSource) -> Result<Option<RowVersion>, Error> {
     let row = on.row(FIND_POSITION, args![POSITION]).await?;
-    row.map(|row| super::version(FIND_POSITION, &row, 0)).transpose()
+    row.map(|row| {
+        Ok(RowVersion {
+            epoch: row.int(col!(FIND_POSITION.epoch))?,
+            index: row.int(col!(FIND_POSITION.idx))?,
+        })
+    })
+    .transpose()
 }
 
 async fn put_sessions(tx: &Tx, rows: &[SessionRow]) -> Result<(), Error> {

@@ -2,9 +2,10 @@
 
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
-use super::{DeliveryRow, RowVersion, SessionRow, flush, version};
+use super::{DeliveryRow, RowVersion, SessionRow, flush};
 use crate::{
-    Error, ReadSource, Sql,
+    Error, ReadSource,
+    columns::{AnyOf, col},
     source::{Row, args},
     sql::statements,
 };
@@ -32,6 +33,9 @@ statements! {
                 ORDER BY sid, offline LIMIT $4";
 }
 
+/// The statements that return sessions.
+const SESSIONS: AnyOf = AnyOf(&[FIND, LIST_OF_USER, LIST_OF_REALM, LIST_OF_CLIENT]);
+
 /// The start and size of a page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LoadPage {
@@ -44,7 +48,7 @@ pub struct LoadPage {
 /// Finds the row of a session, including an ended one.
 pub async fn find(on: &impl ReadSource, sid: &str, offline: bool) -> Result<Option<SessionRow>, Error> {
     let row = on.row(FIND, args![sid, offline]).await?;
-    row.map(|row| from_row(FIND, &row)).transpose()
+    row.map(|row| from_row(&row)).transpose()
 }
 
 /// Returns up to `limit` of a user's sessions that are live at `now`, ordered by `sid` and starting after `after`.
@@ -60,7 +64,7 @@ pub async fn list_of_user(
     let realm = realm.as_str();
     let user = user.as_str();
     let rows = on.rows(LIST_OF_USER, args![realm, offline, user, after, now.0, limit]).await?;
-    from_rows(LIST_OF_USER, &rows)
+    from_rows(&rows)
 }
 
 /// Returns a page of a realm's sessions that are live at `now`, ordered by user and `sid`.
@@ -73,7 +77,7 @@ pub async fn list_of_realm(
 ) -> Result<Vec<SessionRow>, Error> {
     let (user, sid) = &page.after;
     let rows = on.rows(LIST_OF_REALM, args![realm.as_str(), offline, user, sid, now.0, page.limit]).await?;
-    from_rows(LIST_OF_REALM, &rows)
+    from_rows(&rows)
 }
 
 /// Returns a page of the sessions that may include a client, ordered by `sid`. Their documents say whether they do.
@@ -89,7 +93,7 @@ pub async fn list_of_client(
     let client = client.as_str();
     let rows =
         on.rows(LIST_OF_CLIENT, args![realm, client, offline, &page.after.1, now.0, page.limit]).await?;
-    from_rows(LIST_OF_CLIENT, &rows)
+    from_rows(&rows)
 }
 
 /// Returns the pending logout notifications after `after`, ordered by id.
@@ -101,10 +105,13 @@ pub async fn list_deliveries(
     let rows = on.rows(LIST_DELIVERIES, args![after, limit]).await?;
     let delivery = |row: &Row| {
         Ok(DeliveryRow {
-            id: row.text(LIST_DELIVERIES, 0)?,
-            expires: UnixMs(row.int(LIST_DELIVERIES, 2)?),
-            doc: (!row.bool(LIST_DELIVERIES, 1)?).then_some(row.text(LIST_DELIVERIES, 3)?),
-            version: version(LIST_DELIVERIES, row, 4)?,
+            id: row.text(col!(LIST_DELIVERIES.id))?,
+            expires: UnixMs(row.int(col!(LIST_DELIVERIES.expires_ms))?),
+            doc: (!row.bool(col!(LIST_DELIVERIES.settled))?).then_some(row.text(col!(LIST_DELIVERIES.doc))?),
+            version: RowVersion {
+                epoch: row.int(col!(LIST_DELIVERIES.epoch))?,
+                index: row.int(col!(LIST_DELIVERIES.idx))?,
+            },
         })
     };
     rows.iter().map(delivery).collect()
@@ -124,26 +131,31 @@ pub async fn versions(
     limit: i64,
 ) -> Result<Vec<((String, bool), RowVersion)>, Error> {
     let rows = on.rows(VERSIONS, args![&after.0, after.1, now.0, limit]).await?;
-    rows.iter()
-        .map(|row| Ok(((row.text(VERSIONS, 0)?, row.bool(VERSIONS, 1)?), version(VERSIONS, row, 2)?)))
-        .collect()
+    let mut versions = Vec::with_capacity(rows.len());
+    for row in rows {
+        let key = (row.text(col!(VERSIONS.sid))?, row.bool(col!(VERSIONS.offline))?);
+        let version =
+            RowVersion { epoch: row.int(col!(VERSIONS.epoch))?, index: row.int(col!(VERSIONS.idx))? };
+        versions.push((key, version));
+    }
+    Ok(versions)
 }
 
-fn from_rows(sql: Sql, rows: &[Row]) -> Result<Vec<SessionRow>, Error> {
-    rows.iter().map(|row| from_row(sql, row)).collect()
+fn from_rows(rows: &[Row]) -> Result<Vec<SessionRow>, Error> {
+    rows.iter().map(from_row).collect()
 }
 
-fn from_row(sql: Sql, row: &Row) -> Result<SessionRow, Error> {
-    let has_ended = row.bool(sql, 4)?;
+fn from_row(row: &Row) -> Result<SessionRow, Error> {
+    let has_ended = row.bool(col!(SESSIONS.ended))?;
     Ok(SessionRow {
-        sid: row.text(sql, 0)?,
-        offline: row.bool(sql, 1)?,
-        realm: row.id(sql, 2)?,
-        user: row.id(sql, 3)?,
-        started: UnixMs(row.int(sql, 5)?),
-        expires: UnixMs(row.int(sql, 6)?),
-        doc: (!has_ended).then_some(row.text(sql, 7)?),
+        sid: row.text(col!(SESSIONS.sid))?,
+        offline: row.bool(col!(SESSIONS.offline))?,
+        realm: row.id(col!(SESSIONS.realm_id))?,
+        user: row.id(col!(SESSIONS.user_id))?,
+        started: UnixMs(row.int(col!(SESSIONS.started_ms))?),
+        expires: UnixMs(row.int(col!(SESSIONS.expires_ms))?),
+        doc: (!has_ended).then_some(row.text(col!(SESSIONS.doc))?),
         clients: Vec::new(),
-        version: version(sql, row, 8)?,
+        version: RowVersion { epoch: row.int(col!(SESSIONS.epoch))?, index: row.int(col!(SESSIONS.idx))? },
     })
 }

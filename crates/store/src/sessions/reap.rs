@@ -5,6 +5,7 @@ use keyraft_model::{DurationMs, UnixMs};
 use super::{BUCKETS, wide};
 use crate::{
     Db, Error, ReadSource, Sql,
+    columns::col,
     source::{Row, args},
     sql::statements,
 };
@@ -63,8 +64,8 @@ pub async fn reap_sessions(db: &Db, now: UnixMs) -> Result<ReapedSessions, Error
     let mut sids = Vec::new();
     let mut oldest = before;
     for row in db.rows(DUE, args![before.0, page()]).await? {
-        sids.push(row.text(DUE, 0)?);
-        oldest = oldest.min(UnixMs(row.int(DUE, 1)?));
+        sids.push(row.text(col!(DUE.sid))?);
+        oldest = oldest.min(UnixMs(row.int(col!(DUE.expires_ms))?));
     }
     if sids.is_empty() {
         return Ok(ReapedSessions::default());
@@ -91,7 +92,7 @@ pub async fn reap_deliveries(db: &Db, now: UnixMs) -> Result<u64, Error> {
     let mut total = 0;
     loop {
         let rows = db.rows(DUE_DELIVERIES, args![before.0, page()]).await?;
-        let ids = rows.iter().map(|row| row.text(DUE_DELIVERIES, 0)).collect::<Result<Vec<_>, _>>()?;
+        let ids = rows.iter().map(|row| row.text(col!(DUE_DELIVERIES.id))).collect::<Result<Vec<_>, _>>()?;
         if ids.is_empty() {
             return Ok(total);
         }
@@ -107,7 +108,7 @@ pub async fn latest_expiry(on: &impl ReadSource) -> Result<UnixMs, Error> {
     let mut latest = 0;
     for bucket in 0..BUCKETS {
         if let Some(row) = on.row(LAST_DUE, args![bucket]).await? {
-            latest = latest.max(row.int(LAST_DUE, 0)?);
+            latest = latest.max(row.int(col!(LAST_DUE.expires_ms))?);
         }
     }
     Ok(UnixMs(latest))
@@ -126,7 +127,7 @@ pub async fn reap_fences(db: &Db, now: UnixMs) -> Result<u64, Error> {
         for row in &found {
             let (realm, user, client, offline) = fence_key(row)?;
             let sql: Sql = if user.is_empty() { DELETE_FENCE } else { DELETE_FENCE_OF_USER };
-            let at = row.int(LIST_FENCES, 4)?;
+            let at = row.int(col!(LIST_FENCES.at_ms))?;
             deleted += db.exec_autocommit(sql, args![realm, user, client, offline, at]).await?;
         }
         after = next;
@@ -134,6 +135,10 @@ pub async fn reap_fences(db: &Db, now: UnixMs) -> Result<u64, Error> {
 }
 
 fn fence_key(row: &Row) -> Result<(String, String, String, bool), Error> {
-    let text = |column| row.text(LIST_FENCES, column);
-    Ok((text(0)?, text(1)?, text(2)?, row.bool(LIST_FENCES, 3)?))
+    Ok((
+        row.text(col!(LIST_FENCES.realm_id))?,
+        row.text(col!(LIST_FENCES.user_id))?,
+        row.text(col!(LIST_FENCES.client_id))?,
+        row.bool(col!(LIST_FENCES.offline))?,
+    ))
 }

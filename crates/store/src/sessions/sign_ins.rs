@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use keyraft_model::{RealmId, UnixMs, UserId};
 
 use super::{FlushBatch, wide};
-use crate::{Error, ReadSource, Tx, source::args, sql::statements};
+use crate::{Error, ReadSource, Tx, columns::col, source::args, sql::statements};
 
 statements! {
     PUT = "INSERT INTO server_state (name, doc, ver) VALUES ($1, $2, $3) \
@@ -38,7 +38,7 @@ pub async fn last_sign_ins(
     let mut found = HashMap::new();
     for user in users {
         if let Some(row) = on.row(FIND, args![&name(realm, user)]).await? {
-            found.insert(user.clone(), UnixMs(row.int(FIND, 0)?));
+            found.insert(user.clone(), UnixMs(row.int(col!(FIND.ver))?));
         }
     }
     Ok(found)
@@ -70,7 +70,7 @@ async fn of_brief_sessions(tx: &Tx, batch: &FlushBatch) -> Result<Vec<SignIn>, E
         let sids: Vec<&str> = rows.iter().map(|row| row.sid.as_str()).collect();
         let (sql, args) = wide::with_keys(STORED_SESSIONS, Vec::new(), &sids);
         for row in tx.rows(sql, args).await? {
-            stored.insert(row.text(STORED_SESSIONS, 0)?);
+            stored.insert(row.text(col!(STORED_SESSIONS.sid))?);
         }
     }
     let brief = ended.into_iter().filter(|row| !stored.contains(&row.sid));

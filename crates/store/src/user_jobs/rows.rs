@@ -1,7 +1,7 @@
 //! Stores the input and the results of a user job. The input can hold passwords, so it is sealed.
 
 use super::UserJobKey;
-use crate::{Db, Error, ReadSource, Sql, Tx, bulk, source::args, sql::statements};
+use crate::{Db, Error, ReadSource, Sql, Tx, bulk, columns::col, source::args, sql::statements};
 
 statements! {
     INSERT_INPUT = "INSERT INTO user_job_input (realm_id, job_id, n, doc) VALUES ($1, $2, $3, $4)";
@@ -48,7 +48,7 @@ pub async fn find_input(
     let Some(row) = on.row(FIND_INPUT, args![key.realm.as_str(), &key.id, i64::from(number)]).await? else {
         return Ok(None);
     };
-    let sealed = row.text(FIND_INPUT, 0)?;
+    let sealed = row.text(col!(FIND_INPUT.doc))?;
     on.sealer().open(INPUT, &format!("{key}/{number}"), "doc", &sealed).map(Some).map_err(Error::Seal)
 }
 
@@ -87,7 +87,7 @@ pub async fn results(
         max,
         offset
     ];
-    on.rows(RESULTS.uncached(), args).await?.iter().map(|row| row.text(RESULTS, 0)).collect()
+    on.rows(RESULTS.uncached(), args).await?.iter().map(|row| row.text(col!(RESULTS.doc))).collect()
 }
 
 /// Finds the result of the row at a position.
@@ -113,7 +113,7 @@ async fn delete_in_batches(db: &Db, sql: Sql, key: &UserJobKey, batch: u16) -> R
             return Ok(());
         }
         for row in deleted {
-            from = row.int(sql, 0)?.max(from);
+            from = row.int(col!([DELETE_INPUT, DELETE_RESULTS].n))?.max(from);
         }
     }
 }

@@ -8,10 +8,11 @@ use keyraft_model::{
 use super::{holdings::keys, touch};
 use crate::{
     Error, ReadSource, Tx,
+    columns::col,
     dependents::LARGE_BATCH,
     doc, realms,
     source::{Row, args},
-    sql::{Sql, statements},
+    sql::statements,
 };
 
 statements! {
@@ -19,7 +20,7 @@ statements! {
               VALUES ($1, $2, $3, $4, $5, $6, 0, $7)";
     OWNER = "SELECT usr_id FROM usr_agent WHERE realm_id = $1 AND holder = $2 LIMIT 1";
     OF_USER = "SELECT doc, usr_id, used_ms FROM usr_agent WHERE realm_id = $1 AND usr_id = $2";
-    OF_USERS = concat!(
+    pub(super) OF_USERS = concat!(
         "SELECT doc, usr_id FROM usr_agent WHERE realm_id = $1 AND usr_id IN (", keys!(), ") ORDER BY usr_id, id"
     );
     OF_REALM = "SELECT doc, usr_id, used_ms FROM usr_agent WHERE realm_id = $1 \
@@ -34,8 +35,6 @@ statements! {
                      WHERE realm_id = $1 AND created_ms < $2 AND ($3 = '' OR client_id = $3) LIMIT $4)";
 }
 
-pub(super) const ALL_OF_USERS: Sql = OF_USERS;
-
 fn key_holder(digest: &str) -> String {
     format!("key:{digest}")
 }
@@ -44,9 +43,12 @@ fn actor_holder(actor: &UserId) -> String {
     format!("actor:{actor}")
 }
 
-fn with_last_use(sql: Sql, row: &Row) -> Result<AgentAccess, Error> {
-    let used = row.int(sql, 2)?;
-    Ok(AgentAccess { last_used: (used > 0).then_some(UnixMs(used)), ..doc::read(sql, row, 0)? })
+fn with_last_use(row: &Row) -> Result<AgentAccess, Error> {
+    let used = row.int(col!([OF_USER, OF_REALM].used_ms))?;
+    Ok(AgentAccess {
+        last_used: (used > 0).then_some(UnixMs(used)),
+        ..doc::read(row, col!([OF_USER, OF_REALM].doc))?
+    })
 }
 
 /// Returns the user who has the key with this digest.
@@ -55,13 +57,16 @@ pub async fn owner_of_key(
     realm: &RealmId,
     digest: &str,
 ) -> Result<Option<UserId>, Error> {
-    on.row(OWNER, args![realm.as_str(), key_holder(digest)]).await?.map(|row| row.id(OWNER, 0)).transpose()
+    on.row(OWNER, args![realm.as_str(), key_holder(digest)])
+        .await?
+        .map(|row| row.id(col!(OWNER.usr_id)))
+        .transpose()
 }
 
 /// Returns a user's keys and delegations, the newest first.
 pub async fn list(on: &impl ReadSource, realm: &RealmId, user: &UserId) -> Result<Vec<AgentAccess>, Error> {
     let rows = on.rows(OF_USER, args![realm.as_str(), user.as_str()]).await?;
-    let mut all = rows.iter().map(|row| with_last_use(OF_USER, row)).collect::<Result<Vec<_>, _>>()?;
+    let mut all = rows.iter().map(with_last_use).collect::<Result<Vec<_>, _>>()?;
     all.sort_by_key(|access| std::cmp::Reverse(access.created));
     Ok(all)
 }
@@ -74,7 +79,7 @@ pub async fn page(
     max: i64,
 ) -> Result<Vec<(UserId, AgentAccess)>, Error> {
     let rows = on.rows(OF_REALM, args![realm.as_str(), max, first]).await?;
-    rows.iter().map(|row| Ok((row.id(OF_REALM, 1)?, with_last_use(OF_REALM, row)?))).collect()
+    rows.iter().map(|row| Ok((row.id(col!(OF_REALM.usr_id))?, with_last_use(row)?))).collect()
 }
 
 /// Adds a key or a delegation.
@@ -181,7 +186,7 @@ pub async fn delete_older(
 /// Deletes the delegations that other users have given to this one.
 pub(super) async fn delete_received(tx: &Tx, realm: &RealmId, actor: &UserId) -> Result<(), Error> {
     for row in tx.rows(DELETE_OF_HOLDER, args![realm.as_str(), actor_holder(actor)]).await? {
-        touch(tx, realm, &row.id(DELETE_OF_HOLDER, 0)?);
+        touch(tx, realm, &row.id(col!(DELETE_OF_HOLDER.usr_id))?);
     }
     Ok(())
 }

@@ -8,8 +8,9 @@ use keyraft_model::{
 use super::holdings::keys;
 use crate::{
     Error, ReadSource, Tx,
+    columns::{AnyOf, col},
     source::{Row, args},
-    sql::{Sql, statements},
+    sql::statements,
 };
 
 statements! {
@@ -19,8 +20,9 @@ statements! {
                  ON CONFLICT (realm_id, usr_id, grp_id) DO UPDATE SET until_ms = excluded.until_ms";
     DELETE_ROLE = "DELETE FROM usr_role_end WHERE realm_id = $1 AND usr_id = $2 AND role_id = $3";
     DELETE_GROUP = "DELETE FROM usr_grp_end WHERE realm_id = $1 AND usr_id = $2 AND grp_id = $3";
-    OF_USERS = concat!(
-        "SELECT role_id, until_ms, 'role-end', usr_id FROM usr_role_end WHERE realm_id = $1 AND usr_id IN (", keys!(),
+    pub(super) OF_USERS = concat!(
+        "SELECT role_id AS content, until_ms AS number, 'role-end' AS part, usr_id \
+         FROM usr_role_end WHERE realm_id = $1 AND usr_id IN (", keys!(),
         ") UNION ALL SELECT grp_id, until_ms, 'group-end', usr_id FROM usr_grp_end WHERE realm_id = $1 AND usr_id IN (",
         keys!(), ") ORDER BY 2, 1"
     );
@@ -35,7 +37,8 @@ statements! {
     FINISH = "DELETE FROM usr_due WHERE realm_id = $1 AND usr_id = $2 AND ver = $3";
 }
 
-pub(super) const ALL_OF_USERS: Sql = OF_USERS;
+/// The statements that return end dates. `content` is the id of the role or group, and `number` the time.
+const ENDS: AnyOf = AnyOf(&[OF_USERS, super::FIND_RECORD]);
 
 /// An entry of the queue.
 #[derive(Clone, Debug)]
@@ -48,12 +51,12 @@ pub struct DueUser {
 }
 
 /// Reads the id, the end date and the kind in the first three columns.
-pub(super) fn from_row(sql: Sql, row: &Row) -> Result<GrantEnd, Error> {
-    let grant = match row.text(sql, 2)?.as_str() {
-        "role-end" => UserGrant::Role(row.id(sql, 0)?),
-        _ => UserGrant::Group(row.id(sql, 0)?),
+pub(super) fn from_row(row: &Row) -> Result<GrantEnd, Error> {
+    let grant = match row.text(col!(ENDS.part))?.as_str() {
+        "role-end" => UserGrant::Role(row.id(col!(ENDS.content))?),
+        _ => UserGrant::Group(row.id(col!(ENDS.content))?),
     };
-    Ok(GrantEnd { grant, until: UnixMs(row.int(sql, 1)?) })
+    Ok(GrantEnd { grant, until: UnixMs(row.int(col!(ENDS.number))?) })
 }
 
 /// Sets the end date of a role mapping or membership that exists.
@@ -88,8 +91,13 @@ pub async fn any_in(on: &impl ReadSource, realm: &RealmId) -> Result<bool, Error
 
 /// Returns up to `max` users of all realms who are due, the earliest first.
 pub async fn due(on: &impl ReadSource, now: UnixMs, max: i64) -> Result<Vec<DueUser>, Error> {
-    let read =
-        |row: &Row| Ok(DueUser { realm: row.id(DUE, 0)?, user: row.id(DUE, 1)?, ver: row.int(DUE, 2)? });
+    let read = |row: &Row| {
+        Ok(DueUser {
+            realm: row.id(col!(DUE.realm_id))?,
+            user: row.id(col!(DUE.usr_id))?,
+            ver: row.int(col!(DUE.ver))?,
+        })
+    };
     on.rows(DUE, args![now.0, max]).await?.iter().map(read).collect()
 }
 

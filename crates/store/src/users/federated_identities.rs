@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use keyraft_model::{RealmId, User, UserId, workflow::EventKind};
 
-use crate::{Error, ReadSource, Tx, source::args, sql::statements, workflows};
+use crate::{Error, ReadSource, Tx, columns::col, source::args, sql::statements, workflows};
 
 statements! {
     INSERT = "INSERT INTO usr_link (realm_id, usr_id, alias, subject) VALUES ($1, $2, $3, $4)";
@@ -61,11 +61,11 @@ pub async fn linked(
     subject: &str,
     max: i64,
 ) -> Result<Vec<UserId>, Error> {
-    let (sql, rows) = if alias.is_empty() {
-        (LINKED_ANYWHERE, on.rows(LINKED_ANYWHERE, args![realm.as_str(), subject, max]).await?)
+    let rows = if alias.is_empty() {
+        on.rows(LINKED_ANYWHERE, args![realm.as_str(), subject, max]).await?
     } else {
         let args = args![realm.as_str(), alias, subject, max];
-        (LINKED, on.rows(LINKED.uncached(), args).await?)
+        on.rows(LINKED.uncached(), args).await?
     };
-    rows.iter().map(|row| row.id(sql, 0)).collect()
+    rows.iter().map(|row| row.id(col!([LINKED, LINKED_ANYWHERE].usr_id))).collect()
 }

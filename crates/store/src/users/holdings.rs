@@ -9,7 +9,9 @@ use keyraft_model::{
 
 use super::{agent_access, end_dates};
 use crate::{
-    Error, ReadSource, UserRecord, credentials, doc,
+    Error, ReadSource, UserRecord,
+    columns::{Column, col},
+    credentials, doc,
     source::{Arg, Row},
     sql::{Sql, statements},
 };
@@ -45,7 +47,7 @@ macro_rules! of_users {
 }
 
 statements! {
-    CREDENTIALS = of_users!("id, doc, ver, usr_id", "credential", "prio, id");
+    pub(crate) CREDENTIALS = of_users!("id, doc, ver, usr_id", "credential", "prio, id");
     ROLES = of_users!("role_id, usr_id", "usr_role", "role_id");
     GROUPS = of_users!("grp_id, usr_id", "usr_grp", "grp_id");
     CONSENTS = of_users!("doc, usr_id", "consent", "client_id");
@@ -75,14 +77,22 @@ pub struct Holdings {
 /// Returns the holdings of each user, in the order of `users`.
 pub async fn all(on: &impl ReadSource, realm: &RealmId, users: &[User]) -> Result<Vec<Holdings>, Error> {
     let credential = |user: &User, row: &Row| Ok(credentials::from_row(on, realm, &user.id, row)?.value);
-    let credentials = by_user(on, CREDENTIALS, 3, realm, users, credential).await?;
+    let credentials = by_user(on, CREDENTIALS, col!(CREDENTIALS.usr_id), realm, users, credential).await?;
     let roles = roles(on, realm, users).await?;
     let groups = groups(on, realm, users).await?;
-    let consents = by_user(on, CONSENTS, 1, realm, users, |_, row| doc::read(CONSENTS, row, 0)).await?;
-    let sql = end_dates::ALL_OF_USERS;
-    let ends = by_user(on, sql, 3, realm, users, |_, row| end_dates::from_row(sql, row)).await?;
-    let sql = agent_access::ALL_OF_USERS;
-    let agents = by_user(on, sql, 1, realm, users, |_, row| doc::read(sql, row, 0)).await?;
+    let consents = by_user(on, CONSENTS, col!(CONSENTS.usr_id), realm, users, |_, row| {
+        doc::read(row, col!(CONSENTS.doc))
+    })
+    .await?;
+    let ends = by_user(on, end_dates::OF_USERS, col!(end_dates::OF_USERS.usr_id), realm, users, |_, row| {
+        end_dates::from_row(row)
+    })
+    .await?;
+    let agents =
+        by_user(on, agent_access::OF_USERS, col!(agent_access::OF_USERS.usr_id), realm, users, |_, row| {
+            doc::read(row, col!(agent_access::OF_USERS.doc))
+        })
+        .await?;
     let zipped = credentials.into_iter().zip(roles).zip(groups).zip(consents).zip(ends).zip(agents);
     Ok(zipped
         .map(|(((((credentials, roles), groups), consents), grant_ends), agent_access)| Holdings {
@@ -102,20 +112,21 @@ pub async fn groups(
     realm: &RealmId,
     users: &[User],
 ) -> Result<Vec<Vec<GroupId>>, Error> {
-    by_user(on, GROUPS, 1, realm, users, |_, row| row.id(GROUPS, 0)).await
+    by_user(on, GROUPS, col!(GROUPS.usr_id), realm, users, |_, row| row.id(col!(GROUPS.grp_id))).await
 }
 
 /// Returns the direct roles of each user, in the order of `users`.
 pub async fn roles(on: &impl ReadSource, realm: &RealmId, users: &[User]) -> Result<Vec<Vec<RoleId>>, Error> {
-    by_user(on, ROLES, 1, realm, users, |_, row| row.id(ROLES, 0)).await
+    by_user(on, ROLES, col!(ROLES.usr_id), realm, users, |_, row| row.id(col!(ROLES.role_id))).await
 }
 
 /// Returns the users whose attribute `LDAP_ID` has one of these values, in any order.
 pub async fn with_ldap_ids(on: &impl ReadSource, realm: &RealmId, ids: &[&str]) -> Result<Vec<User>, Error> {
     let keys: Vec<_> = ids.iter().map(|id| super::search::value_key(id)).collect();
     let owners = with_keys(on, OF_LDAP_IDS, realm, &keys).await?;
-    let owners = owners.iter().map(|row| row.text(OF_LDAP_IDS, 0)).collect::<Result<Vec<_>, _>>()?;
-    with_keys(on, USERS, realm, &owners).await?.iter().map(|row| doc::read(USERS, row, 0)).collect()
+    let owners =
+        owners.iter().map(|row| row.text(col!(OF_LDAP_IDS.usr_id))).collect::<Result<Vec<_>, _>>()?;
+    with_keys(on, USERS, realm, &owners).await?.iter().map(|row| doc::read(row, col!(USERS.doc))).collect()
 }
 
 /// Returns the users with these ids, in any order, with their roles and groups only.
@@ -126,7 +137,7 @@ pub async fn records_by_id(
 ) -> Result<Vec<UserRecord>, Error> {
     let ids: Vec<_> = ids.iter().map(ToString::to_string).collect();
     let rows = with_keys(on, USERS, realm, &ids).await?;
-    let users = rows.iter().map(|row| doc::read(USERS, row, 0)).collect::<Result<Vec<User>, _>>()?;
+    let users = rows.iter().map(|row| doc::read(row, col!(USERS.doc))).collect::<Result<Vec<User>, _>>()?;
     records(on, realm, users).await
 }
 
@@ -164,7 +175,7 @@ pub(crate) async fn with_keys(
 async fn by_user<T>(
     on: &impl ReadSource,
     sql: Sql,
-    owner: usize,
+    owner: Column<'_>,
     realm: &RealmId,
     users: &[User],
     read: impl Fn(&User, &Row) -> Result<T, Error>,
@@ -176,7 +187,7 @@ async fn by_user<T>(
         args.extend(some.iter().map(|user| Arg::from(user.id.as_str())));
         args.resize(1 + USERS_PER_QUERY, Arg::from(""));
         for row in on.rows(sql, args).await? {
-            if let Some(&index) = indexes.get(row.text(sql, owner)?.as_str()) {
+            if let Some(&index) = indexes.get(row.text(owner)?.as_str()) {
                 found[index].push(read(&users[index], &row)?);
             }
         }

@@ -15,6 +15,7 @@ use super::{
 };
 use crate::{
     Error, ReadSource, Sql, Tx, bulk,
+    columns::col,
     sessions::sign_ins,
     source::{Arg, Row, args},
     sql::statements,
@@ -24,7 +25,7 @@ statements! {
     INSERT = "INSERT INTO migrated_user (realm_id, usr_id, digest, ver, parts) VALUES ($1, $2, $3, $4, $5)";
     PAGE = "SELECT id, ver FROM usr WHERE realm_id = $1 AND id > $2 ORDER BY id LIMIT $3";
     WRITTEN = "SELECT usr_id, digest, ver, parts FROM migrated_user WHERE realm_id = $1 AND usr_id > $2 AND usr_id <= $3";
-    PARTS = "SELECT usr_id, count(*), max(ver) FROM ( \
+    PARTS = "SELECT usr_id, count(*) AS total, max(ver) AS newest_ver FROM ( \
              SELECT usr_id, ver FROM credential WHERE realm_id = $1 AND usr_id > $2 AND usr_id <= $3 \
              UNION ALL SELECT usr_id, 0 FROM usr_role WHERE realm_id = $1 AND usr_id > $2 AND usr_id <= $3 \
              UNION ALL SELECT usr_id, 0 FROM usr_grp WHERE realm_id = $1 AND usr_id > $2 AND usr_id <= $3 \
@@ -32,7 +33,7 @@ statements! {
              UNION ALL SELECT usr_id, 0 FROM consent WHERE realm_id = $1 AND usr_id > $2 AND usr_id <= $3 \
              ) AS part GROUP BY usr_id";
     PRESENT = concat!("SELECT usr_id FROM migrated_user WHERE realm_id = $1 AND usr_id IN (", keys!(), ")");
-    DELETE = concat!(
+    pub(super) DELETE = concat!(
         "DELETE FROM usr WHERE realm_id = $1 AND id IN (", keys!(), ") \
          RETURNING username, email_key, first_key, last_key, service_client_id"
     );
@@ -62,20 +63,24 @@ pub async fn page(
 ) -> Result<Vec<Stored>, Error> {
     let users = on.rows(PAGE.uncached(), args![realm.as_str(), after, limit]).await?;
     let Some(last) = users.last() else { return Ok(Vec::new()) };
-    let range = args![realm.as_str(), after, last.text(PAGE, 0)?];
-    let written = by_user(WRITTEN, on.rows(WRITTEN.uncached(), range.clone()).await?)?;
-    let parts = by_user(PARTS, on.rows(PARTS.uncached(), range).await?)?;
+    let range = args![realm.as_str(), after, last.text(col!(PAGE.id))?];
+    let written = by_user(on.rows(WRITTEN.uncached(), range.clone()).await?)?;
+    let parts = by_user(on.rows(PARTS.uncached(), range).await?)?;
     let stored = |user: &Row| {
-        let id = user.text(PAGE, 0)?;
-        let ver = user.int(PAGE, 1)?;
+        let id = user.text(col!(PAGE.id))?;
+        let ver = user.int(col!(PAGE.ver))?;
         let (count, newest) = match parts.get(&id) {
-            Some(row) => (row.int(PARTS, 1)?, row.int(PARTS, 2)?),
+            Some(row) => (row.int(col!(PARTS.total))?, row.int(col!(PARTS.newest_ver))?),
             None => (0, 0),
         };
         // A user's version stays when a credential's counter moves, or when rows go with a role, group or client.
         let digest = match written.get(&id) {
-            Some(row) if row.int(WRITTEN, 2)? == ver && row.int(WRITTEN, 3)? == count && newest <= ver => {
-                Some(row.text(WRITTEN, 1)?)
+            Some(row)
+                if row.int(col!(WRITTEN.ver))? == ver
+                    && row.int(col!(WRITTEN.parts))? == count
+                    && newest <= ver =>
+            {
+                Some(row.text(col!(WRITTEN.digest))?)
             }
             _ => None,
         };
@@ -90,7 +95,7 @@ pub async fn present(
     realm: &RealmId,
     ids: &[String],
 ) -> Result<HashSet<String>, Error> {
-    among(on, PRESENT, realm, ids).await?.iter().map(|row| row.text(PRESENT, 0)).collect()
+    among(on, PRESENT, realm, ids).await?.iter().map(|row| row.text(col!(PRESENT.usr_id))).collect()
 }
 
 /// Inserts users, each with the digest of what Keycloak has of them.
@@ -120,7 +125,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, changed: &[String], ended: &[Strin
     let mut named = Vec::new();
     let mut count = 0;
     for row in among(tx, DELETE.uncached(), realm, &[changed, ended].concat()).await? {
-        if let Some(names) = Names::of_row(DELETE, &row)? {
+        if let Some(names) = Names::of_row(&row)? {
             named.push(names);
             count -= 1;
         }
@@ -151,6 +156,6 @@ async fn among(on: &impl ReadSource, sql: Sql, realm: &RealmId, ids: &[String]) 
     Ok(rows)
 }
 
-fn by_user(sql: Sql, rows: Vec<Row>) -> Result<HashMap<String, Row>, Error> {
-    rows.into_iter().map(|row| Ok((row.text(sql, 0)?, row))).collect()
+fn by_user(rows: Vec<Row>) -> Result<HashMap<String, Row>, Error> {
+    rows.into_iter().map(|row| Ok((row.text(col!([WRITTEN, PARTS].usr_id))?, row))).collect()
 }

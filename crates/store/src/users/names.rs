@@ -11,25 +11,25 @@ use super::{
     holdings::{keys, with_keys},
     search,
 };
-use crate::{Error, ReadSource, source::args, sql::statements};
+use crate::{Error, ReadSource, columns::col, source::args, sql::statements};
 
 statements! {
-    FIND = "SELECT id, username, 'username' FROM usr WHERE realm_id = $1 AND username IN ($2, $3) \
+    FIND = "SELECT id, username AS name, 'username' AS field FROM usr WHERE realm_id = $1 AND username IN ($2, $3) \
         UNION ALL SELECT id, email, 'email' FROM (SELECT id, email FROM usr \
          WHERE realm_id = $1 AND email_key = $4 AND email = $2 AND $2 <> '' ORDER BY username LIMIT 2) AS of_first \
         UNION ALL SELECT id, email, 'email' FROM (SELECT id, email FROM usr \
          WHERE realm_id = $1 AND email_key = $5 AND email = $3 AND $3 <> '' AND $3 <> $2 ORDER BY username LIMIT 2) AS of_second";
     FIND_TAKEN = concat!(
-        "SELECT username FROM usr WHERE realm_id = $1 AND username IN (", keys!(), ") \
+        "SELECT username AS name FROM usr WHERE realm_id = $1 AND username IN (", keys!(), ") \
          UNION SELECT email_key FROM usr WHERE realm_id = $1 AND email_key IN (", keys!(), ")"
     );
-    FIND_FORMS = "SELECT id, username, 'username' FROM usr WHERE realm_id = $1 AND username IN ($2, $3) \
+    FIND_FORMS = "SELECT id, username AS name, 'username' AS field FROM usr WHERE realm_id = $1 AND username IN ($2, $3) \
         UNION ALL SELECT id, username, 'username' FROM (SELECT id, username FROM usr WHERE realm_id = $1 \
          AND service_client_id = '' AND username_key IN ($2, $3) AND username_key <> username LIMIT $5) AS by_key \
         UNION ALL SELECT id, email, 'email' FROM (SELECT id, email FROM usr \
          WHERE realm_id = $1 AND email_key IN ($2, $3) AND email <> $4 LIMIT $5) AS by_email";
     FIND_TAKEN_KEYS = concat!(
-        "SELECT username FROM usr WHERE realm_id = $1 AND username IN (", keys!(), ") \
+        "SELECT username AS name FROM usr WHERE realm_id = $1 AND username IN (", keys!(), ") \
          UNION SELECT username_key FROM usr WHERE realm_id = $1 AND service_client_id = '' \
          AND username_key IN (", keys!(), ") AND username_key <> username \
          UNION SELECT email_key FROM usr WHERE realm_id = $1 AND email_key IN (", keys!(), ")"
@@ -76,8 +76,9 @@ pub async fn holders(on: &impl ReadSource, realm: &RealmId, names: [&str; 2]) ->
     for row in
         on.rows(FIND, args![realm.as_str(), first, second, search::key(first), search::key(second)]).await?
     {
-        let list = if row.text(FIND, 2)? == "email" { &mut holders.emails } else { &mut holders.usernames };
-        list.push((row.text(FIND, 1)?, row.id(FIND, 0)?));
+        let list =
+            if row.text(col!(FIND.field))? == "email" { &mut holders.emails } else { &mut holders.usernames };
+        list.push((row.text(col!(FIND.name))?, row.id(col!(FIND.id))?));
     }
     Ok(holders)
 }
@@ -100,13 +101,13 @@ pub async fn other_form_holders(
 
     for row in rows {
         // A search key also folds look-alikes, which are other names.
-        let stored = row.text(FIND_FORMS, 1)?;
+        let stored = row.text(col!(FIND_FORMS.name))?;
         if stored == name || name_forms::comparable(&stored) != wanted {
             continue;
         }
-        let is_email = row.text(FIND_FORMS, 2)? == "email";
+        let is_email = row.text(col!(FIND_FORMS.field))? == "email";
         let list = if is_email { &mut holders.of_email } else { &mut holders.of_username };
-        list.push(row.id(FIND_FORMS, 0)?);
+        list.push(row.id(col!(FIND_FORMS.id))?);
     }
     Ok(holders)
 }
@@ -133,7 +134,7 @@ pub async fn taken<'a>(
     let mut found = HashSet::new();
     for (sql, keys) in [(FIND_TAKEN, plain_keys), (FIND_TAKEN_KEYS, form_keys)] {
         for row in with_keys(on, sql, realm, &Vec::from_iter(keys)).await? {
-            found.insert(row.text(sql, 0)?);
+            found.insert(row.text(col!([FIND_TAKEN, FIND_TAKEN_KEYS].name))?);
         }
     }
     Ok(names

@@ -11,7 +11,9 @@ use keyraft_model::RealmId;
 
 use super::{ranges::upper_bound, search::prefixes::has_at_least};
 use crate::{
-    Db, Error, Isolation, ReadSource as _, Sql, doc, leases,
+    Db, Error, Isolation, ReadSource as _, Sql,
+    columns::col,
+    doc, leases,
     source::{Arg, args},
     sql::statements,
 };
@@ -103,9 +105,9 @@ impl Lists<'_> {
         match self.db.row(FIND_FIRST, self.range(prefix)).await? {
             None if !has_at_least(self.db, self.realm, prefix, COMMON.into()).await? => return Ok(false),
             // The empty prefix is never searched: its list only marks that others may exist.
-            Some(row) if row.text(FIND_FIRST, 0)?.is_empty() => return Ok(true),
-            Some(row) if row.text(FIND_FIRST, 0)? == prefix => {
-                let before = doc::read(FIND_FIRST, &row, 1).unwrap_or_default();
+            Some(row) if row.text(col!(FIND_FIRST.prefix))?.is_empty() => return Ok(true),
+            Some(row) if row.text(col!(FIND_FIRST.prefix))? == prefix => {
+                let before = doc::read(&row, col!(FIND_FIRST.doc)).unwrap_or_default();
                 let list = amended(&before, prefix, name_changes);
                 if list.len() < MIN_LENGTH {
                     // The lists of longer prefixes are still correct, and serve in the meantime.

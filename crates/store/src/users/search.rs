@@ -13,6 +13,8 @@ use keyraft_model::{RealmId, User, text};
 
 use crate::{
     Error, ReadSource, Versioned,
+    columns::{AnyOf, col},
+    doc,
     source::{Arg, args},
     sql::{Sql, statements},
 };
@@ -170,17 +172,51 @@ pub(crate) mod restricted;
 statements! {
     LIST = "SELECT doc, ver FROM usr WHERE realm_id = $1 AND service_client_id = '' \
              ORDER BY username LIMIT $2 OFFSET $3";
-    COUNT = "SELECT CAST(COALESCE(sum(n), 0) AS BIGINT) FROM usr_count WHERE realm_id = $1";
+    COUNT = "SELECT CAST(COALESCE(sum(n), 0) AS BIGINT) AS total FROM usr_count WHERE realm_id = $1";
     SEARCH = concat!("SELECT doc, ver FROM usr WHERE ", conditions!(),
                      " ORDER BY username LIMIT $15 OFFSET $16");
-    SEARCH_COUNT = concat!("SELECT count(*) FROM usr WHERE ", conditions!());
+    SEARCH_COUNT = concat!("SELECT count(*) AS total FROM usr WHERE ", conditions!());
     ATTRIBUTES = concat!("SELECT doc, ver FROM usr WHERE ", conditions!(), by_attributes!(),
                          " ORDER BY username LIMIT $26 OFFSET $27");
-    ATTRIBUTES_COUNT = concat!("SELECT count(*) FROM usr WHERE ", conditions!(), by_attributes!());
+    ATTRIBUTES_COUNT = concat!("SELECT count(*) AS total FROM usr WHERE ", conditions!(), by_attributes!());
     PATTERNS = concat!("SELECT doc, ver FROM usr WHERE ", conditions!(), by_patterns!(),
                        " ORDER BY username LIMIT $27 OFFSET $28");
-    PATTERNS_COUNT = concat!("SELECT count(*) FROM usr WHERE ", conditions!(), by_patterns!());
+    PATTERNS_COUNT = concat!("SELECT count(*) AS total FROM usr WHERE ", conditions!(), by_patterns!());
 }
+
+/// The statements that [`read`] runs, besides [`first_pages::among`], which is composed at run time.
+const PAGES: AnyOf = AnyOf(&[
+    LIST,
+    SEARCH,
+    ATTRIBUTES,
+    PATTERNS,
+    exact::USERNAME,
+    exact::EMAIL,
+    exact::NAME,
+    post_filter::LINKED,
+    prefixes::PAGE,
+    prefixes::FILTERED,
+    prefixes::NEAR,
+    prefixes::NEAR_FILTERED,
+    restricted::PAGE_EXCEPT,
+    restricted::PAGE_AMONG,
+]);
+
+/// The statements that [`number`] runs.
+const COUNTS: AnyOf = AnyOf(&[
+    COUNT,
+    SEARCH_COUNT,
+    ATTRIBUTES_COUNT,
+    PATTERNS_COUNT,
+    exact::USERNAME_COUNT,
+    exact::EMAIL_COUNT,
+    exact::NAME_COUNT,
+    prefixes::ENTRIES,
+    prefixes::COUNT,
+    prefixes::FILTERED_COUNT,
+    restricted::COUNT_EXCEPT,
+    restricted::COUNT_AMONG,
+]);
 
 /// A string that equals no stored value, because search columns contain no control characters.
 const NOTHING: &str = "\u{1}";
@@ -224,7 +260,10 @@ async fn page(
 }
 
 async fn read(on: &impl ReadSource, sql: Sql, args: Vec<Arg>) -> Result<Vec<Versioned<User>>, Error> {
-    on.rows(sql, args).await?.iter().map(|row| super::from_row(sql, row)).collect()
+    let rows = on.rows(sql, args).await?;
+    rows.iter()
+        .map(|row| Ok(Versioned { value: doc::read(row, col!(PAGES.doc))?, ver: row.int(col!(PAGES.ver))? }))
+        .collect()
 }
 
 /// Returns the number of matching users.
@@ -255,7 +294,7 @@ pub(super) async fn count_all(on: &impl ReadSource, realm: &RealmId) -> Result<i
 
 /// Runs a statement that returns one number.
 async fn number(on: &impl ReadSource, sql: Sql, args: Vec<Arg>) -> Result<i64, Error> {
-    on.row(sql, args).await?.map_or(Ok(0), |row| row.int(sql, 0))
+    on.row(sql, args).await?.map_or(Ok(0), |row| row.int(col!(COUNTS.total)))
 }
 
 impl UserQuery {

@@ -3,7 +3,7 @@
 //! The planner expects one row in such a realm, so every index that starts with the realm looks equally good. A read by key
 //! or the check of a foreign key may then read all its users. Autovacuum ends this only after a tenth of the table has changed.
 
-use crate::{Db, DbFlavor, Error, Isolation, ReadSource as _, Sql, source::args};
+use crate::{Db, DbFlavor, Error, Isolation, ReadSource as _, Sql, columns::col, source::args};
 
 /// The number of rows from which reading a whole realm is noticeable.
 const MANY: i64 = 500;
@@ -53,8 +53,8 @@ pub async fn refresh_outdated(db: &Db) -> Result<usize, Error> {
     let mut analyzed = 0;
     for table in TABLES {
         for row in &unknown {
-            let name = row.text(UNKNOWN_REALMS, 0)?;
-            let realm = row.text(UNKNOWN_REALMS, 1)?;
+            let name = row.text(col!(UNKNOWN_REALMS.name))?;
+            let realm = row.text(col!(UNKNOWN_REALMS.realm_id))?;
             if name == table.name && db.row(table.has_many.uncached(), args![realm, MANY]).await?.is_some() {
                 let analyze = table.analyze;
                 db.write_long(Isolation::ReadCommitted, async |tx| tx.exec(analyze, Vec::new()).await)

@@ -5,14 +5,14 @@ use keyraft_model::{
     workflow::{ResourceKind, Workflow},
 };
 
-use crate::{Error, ReadSource, doc, source::args, sql::statements};
+use crate::{Error, ReadSource, columns::col, doc, source::args, sql::statements};
 
 statements! {
-    USERS = "SELECT u.id, u.username, (SELECT count(*) FROM workflow_run x \
-              WHERE x.realm_id = $1 AND x.workflow_id = $2 AND x.resource_id = u.id), u.doc \
+    USERS = "SELECT u.id, u.username AS name, (SELECT count(*) FROM workflow_run x \
+              WHERE x.realm_id = $1 AND x.workflow_id = $2 AND x.resource_id = u.id) AS runs, u.doc \
              FROM usr u WHERE u.realm_id = $1 AND u.username > $3 ORDER BY u.username LIMIT 256";
-    CLIENTS = "SELECT c.id, c.client_id, (SELECT count(*) FROM workflow_run x \
-                WHERE x.realm_id = $1 AND x.workflow_id = $2 AND x.resource_id = c.id) \
+    CLIENTS = "SELECT c.id, c.client_id AS name, (SELECT count(*) FROM workflow_run x \
+                WHERE x.realm_id = $1 AND x.workflow_id = $2 AND x.resource_id = c.id) AS runs \
                FROM client c WHERE c.realm_id = $1 AND c.client_id > $3 ORDER BY c.client_id LIMIT 256";
 }
 
@@ -41,10 +41,10 @@ pub async fn after(
     let mut page = Vec::new();
     for row in on.rows(sql, args![realm.as_str(), workflow.id.as_str(), name]).await? {
         page.push(WorkflowCandidate {
-            id: row.text(sql, 0)?,
-            name: row.text(sql, 1)?,
-            is_in_progress: row.int(sql, 2)? > 0,
-            user: is_of_users.then(|| doc::read(sql, &row, 3)).transpose()?,
+            id: row.text(col!([USERS, CLIENTS].id))?,
+            name: row.text(col!([USERS, CLIENTS].name))?,
+            is_in_progress: row.int(col!([USERS, CLIENTS].runs))? > 0,
+            user: is_of_users.then(|| doc::read(&row, col!(USERS.doc))).transpose()?,
         });
     }
     Ok(page)

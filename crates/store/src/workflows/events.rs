@@ -13,7 +13,7 @@ use keyraft_model::{
     workflow::{EventKind, Workflow},
 };
 
-use crate::{Error, ReadSource, Tx, source::args, sql::statements};
+use crate::{Error, ReadSource, Tx, columns::col, source::args, sql::statements};
 
 statements! {
     PUT = "INSERT INTO workflow_event (realm_id, resource_id, kind, subject, at_ms, n, workflow_id, chain) \
@@ -144,7 +144,8 @@ pub async fn record(
 /// Returns the users and clients with a realm's oldest events.
 pub async fn waiting_resources(on: &impl ReadSource, realm: &RealmId) -> Result<Vec<String>, Error> {
     let rows = on.rows(OLDEST, args![realm.as_str()]).await?;
-    let mut resources = rows.iter().map(|row| row.text(OLDEST, 0)).collect::<Result<Vec<_>, _>>()?;
+    let mut resources =
+        rows.iter().map(|row| row.text(col!(OLDEST.resource_id))).collect::<Result<Vec<_>, _>>()?;
     resources.dedup();
     Ok(resources)
 }
@@ -158,10 +159,16 @@ pub async fn exist(on: &impl ReadSource, realm: &RealmId, resource: &str) -> Res
 pub async fn take(tx: &Tx, realm: &RealmId, resource: &str) -> Result<Vec<WorkflowEvent>, Error> {
     let mut events = Vec::new();
     for row in tx.rows(TAKE, args![realm.as_str(), resource]).await? {
-        let Some(kind) = EventKind::from_name(&row.text(TAKE, 0)?) else { continue };
-        let cause = CausingStep { workflow: row.id(TAKE, 4)?, chain: row.int(TAKE, 5)? };
-        let event = WorkflowEvent { kind, subject: row.text(TAKE, 1)?, at: UnixMs(row.int(TAKE, 2)?), cause };
-        events.push((event, row.int(TAKE, 3)?));
+        let Some(kind) = EventKind::from_name(&row.text(col!(TAKE.kind))?) else { continue };
+        let cause =
+            CausingStep { workflow: row.id(col!(TAKE.workflow_id))?, chain: row.int(col!(TAKE.chain))? };
+        let event = WorkflowEvent {
+            kind,
+            subject: row.text(col!(TAKE.subject))?,
+            at: UnixMs(row.int(col!(TAKE.at_ms))?),
+            cause,
+        };
+        events.push((event, row.int(col!(TAKE.n))?));
     }
     events.sort_by_key(|(event, n)| (event.at, *n));
     Ok(events.into_iter().map(|(event, _)| event).collect())

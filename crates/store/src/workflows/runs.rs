@@ -4,6 +4,7 @@ use keyraft_model::{ComponentId, RealmId, UnixMs};
 
 use crate::{
     Error, ReadSource, Sql, Tx, bulk,
+    columns::{AnyOf, col},
     source::{Arg, args},
     sql::statements,
 };
@@ -27,8 +28,8 @@ statements! {
                                        ORDER BY due_ms, resource_id LIMIT $4 OFFSET $5");
     AT_STEP = with_columns!("SELECT", "FROM workflow_run WHERE realm_id = $1 AND workflow_id = $2 AND step_id = $3 \
                                        AND resource_id > $4 ORDER BY resource_id LIMIT 100");
-    COUNT = "SELECT step_id, count(*), count(CASE WHEN failure <> '' AND attempts > 0 THEN 1 END) FROM workflow_run \
-             WHERE realm_id = $1 AND workflow_id = $2 GROUP BY step_id";
+    COUNT = "SELECT step_id, count(*) AS waiting, count(CASE WHEN failure <> '' AND attempts > 0 THEN 1 END) AS failing \
+             FROM workflow_run WHERE realm_id = $1 AND workflow_id = $2 GROUP BY step_id";
     CLAIM = "DELETE FROM workflow_run WHERE realm_id = $1 AND workflow_id = $2 AND resource_id = $3 AND fence = $4";
     DELETE = "DELETE FROM workflow_run WHERE realm_id = $1 AND workflow_id = $2 AND resource_id = $3";
     DELETE_OF_RESOURCE = "DELETE FROM workflow_run WHERE realm_id = $1 AND resource_id = $2";
@@ -39,6 +40,9 @@ statements! {
                     (SELECT resource_id FROM workflow_run WHERE realm_id = $1 AND workflow_id = $2 \
                      ORDER BY resource_id LIMIT 1000)";
 }
+
+/// The statements that return runs.
+const RUNS: AnyOf = AnyOf(&[OF_RESOURCE, SOONEST, AT_STEP]);
 
 /// The place of a user or client in a workflow.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,16 +112,16 @@ async fn select(on: &impl ReadSource, sql: Sql, args: Vec<Arg>) -> Result<Vec<Wo
     let mut runs = Vec::new();
     for row in on.rows(sql, args).await? {
         runs.push(WorkflowRun {
-            workflow: row.id(sql, 0)?,
-            resource: row.text(sql, 1)?,
-            step: row.id(sql, 2)?,
-            due: UnixMs(row.int(sql, 3)?),
-            seen: UnixMs(row.int(sql, 4)?),
-            is_delayed: row.bool(sql, 5)?,
-            chain: row.int(sql, 6)?,
-            attempts: row.int(sql, 7)?,
-            error: row.text(sql, 8)?,
-            fence: row.int(sql, 9)?,
+            workflow: row.id(col!(RUNS.workflow_id))?,
+            resource: row.text(col!(RUNS.resource_id))?,
+            step: row.id(col!(RUNS.step_id))?,
+            due: UnixMs(row.int(col!(RUNS.due_ms))?),
+            seen: UnixMs(row.int(col!(RUNS.seen_ms))?),
+            is_delayed: row.bool(col!(RUNS.is_delayed))?,
+            chain: row.int(col!(RUNS.chain))?,
+            attempts: row.int(col!(RUNS.attempts))?,
+            error: row.text(col!(RUNS.failure))?,
+            fence: row.int(col!(RUNS.fence))?,
         });
     }
     Ok(runs)
@@ -170,9 +174,9 @@ pub async fn count(
     rows.iter()
         .map(|row| {
             Ok(StepCount {
-                step: row.id(COUNT, 0)?,
-                waiting: row.int(COUNT, 1)?,
-                failing: row.int(COUNT, 2)?,
+                step: row.id(col!(COUNT.step_id))?,
+                waiting: row.int(col!(COUNT.waiting))?,
+                failing: row.int(col!(COUNT.failing))?,
             })
         })
         .collect()

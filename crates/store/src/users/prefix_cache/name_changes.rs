@@ -4,10 +4,14 @@ use keyraft_model::{RealmId, User};
 
 use super::Lists;
 use crate::{
-    Db, Error, ReadSource as _, Sql, Tx, bulk,
+    Db, Error, ReadSource as _, Tx, bulk,
+    columns::{AnyOf, col},
     source::{Arg, Row, args},
     sql::statements,
-    users::search::{count_all, key},
+    users::{
+        self,
+        search::{count_all, key},
+    },
 };
 
 statements! {
@@ -17,13 +21,17 @@ statements! {
     REBUILD_MARKERS = "SELECT id FROM usr_naming WHERE realm_id = $1 AND username = ''";
     FIND_REBUILD_MARKER = "SELECT id FROM usr_naming WHERE realm_id = $1 AND username = '' LIMIT 1";
     NEXT = "SELECT n.username, n.email_key, n.first_key, n.last_key, n.id, \
-            coalesce(u.email_key, ''), coalesce(u.first_key, ''), coalesce(u.last_key, '') \
+            coalesce(u.email_key, '') AS current_email_key, coalesce(u.first_key, '') AS current_first_key, \
+            coalesce(u.last_key, '') AS current_last_key \
             FROM (SELECT username, id, email_key, first_key, last_key FROM usr_naming \
                   WHERE realm_id = $1 AND username > '' ORDER BY username LIMIT $2) AS n \
             LEFT JOIN usr u ON u.realm_id = $1 AND u.username = n.username AND u.service_client_id = ''";
     DELETE = "DELETE FROM usr_naming WHERE realm_id = $1 AND username >= $2 AND username <= $3 \
               AND id IN ($4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19)";
 }
+
+/// The statements that return a user's names.
+const NAMES: AnyOf = AnyOf(&[NEXT, users::DELETE, users::migrated::DELETE]);
 
 /// The username of a marker row that stands for so many changes that all lists must be rebuilt. No list is trusted
 /// until then.
@@ -51,13 +59,22 @@ impl Names {
         })
     }
 
-    /// Reads the names from a row of the username, the three keys and the service account's client.
-    pub(crate) fn of_row(sql: Sql, row: &Row) -> Result<Option<Self>, Error> {
-        row.text(sql, 4)?.is_empty().then(|| Self::read(sql, row)).transpose()
+    /// Reads the names of a user who was deleted; `None` for a service account.
+    pub(crate) fn of_row(row: &Row) -> Result<Option<Self>, Error> {
+        let service_client = row.text(col!([users::DELETE, users::migrated::DELETE].service_client_id))?;
+        if !service_client.is_empty() {
+            return Ok(None);
+        }
+        Self::read(row).map(Some)
     }
 
-    fn read(sql: Sql, row: &Row) -> Result<Self, Error> {
-        Ok(Self { username: row.text(sql, 0)?, keys: keys(sql, row, 1)? })
+    fn read(row: &Row) -> Result<Self, Error> {
+        let keys = [
+            row.text(col!(NAMES.email_key))?,
+            row.text(col!(NAMES.first_key))?,
+            row.text(col!(NAMES.last_key))?,
+        ];
+        Ok(Self { username: row.text(col!(NAMES.username))?, keys })
     }
 
     fn into_row(self, realm: &RealmId) -> Vec<Arg> {
@@ -97,14 +114,14 @@ async fn is_rebuild_cheaper(tx: &Tx, realm: &RealmId, name_changes: usize) -> Re
 
 /// Returns the realms that have pending name changes.
 pub(super) async fn realms(db: &Db) -> Result<Vec<RealmId>, Error> {
-    db.rows(REALMS, args![]).await?.iter().map(|row| row.id(REALMS, 0)).collect()
+    db.rows(REALMS, args![]).await?.iter().map(|row| row.id(col!(REALMS.id))).collect()
 }
 
 /// Returns all [`REBUILD_MARKER`] rows.
 pub(super) async fn rebuild_markers(db: &Db, realm: &RealmId) -> Result<Vec<NameChange>, Error> {
     let rows = db.rows(REBUILD_MARKERS, args![realm.as_str()]).await?;
     rows.iter()
-        .map(|row| Ok(NameChange { id: row.int(REBUILD_MARKERS, 0)?, ..NameChange::default() }))
+        .map(|row| Ok(NameChange { id: row.int(col!(REBUILD_MARKERS.id))?, ..NameChange::default() }))
         .collect()
 }
 
@@ -112,9 +129,13 @@ pub(super) async fn rebuild_markers(db: &Db, realm: &RealmId) -> Result<Vec<Name
 pub(super) async fn batch(db: &Db, realm: &RealmId) -> Result<Vec<NameChange>, Error> {
     let read = |row| {
         Ok(NameChange {
-            recorded: Names::read(NEXT, row)?,
-            id: row.int(NEXT, 4)?,
-            current: keys(NEXT, row, 5)?,
+            recorded: Names::read(row)?,
+            id: row.int(col!(NEXT.id))?,
+            current: [
+                row.text(col!(NEXT.current_email_key))?,
+                row.text(col!(NEXT.current_first_key))?,
+                row.text(col!(NEXT.current_last_key))?,
+            ],
         })
     };
     db.rows(NEXT.uncached(), args![realm.as_str(), i64::from(BATCH)]).await?.iter().map(read).collect()
@@ -131,8 +152,4 @@ pub(super) async fn delete(lists: &Lists<'_>, name_changes: &[NameChange]) -> Re
         rows.push(row);
     }
     lists.write(DELETE, &rows).await.map(|_| ())
-}
-
-fn keys(sql: Sql, row: &Row, from: usize) -> Result<[String; 3], Error> {
-    Ok([row.text(sql, from)?, row.text(sql, from + 1)?, row.text(sql, from + 2)?])
 }

@@ -1,7 +1,9 @@
 //! Builds prefix lists in one scan over the sorted names, in which names with a common prefix are adjacent.
 
 use super::{COMMON, LENGTH, Lists, MAX_PREFIX_BYTES};
-use crate::{Error, ReadSource as _, source::args, sql::statements, users::ranges::upper_bound};
+use crate::{
+    Error, ReadSource as _, columns::col, source::args, sql::statements, users::ranges::upper_bound,
+};
 
 macro_rules! next {
     ($column:literal, $is_distinct:expr) => {
@@ -39,10 +41,10 @@ pub(super) async fn run(lists: &Lists<'_>, prefix: &str) -> Result<(), Error> {
             [args![lists.realm.as_str()], from, args![upper_bound(prefix), i64::from(STRIDE)]].concat();
         let rows = lists.db.rows(FIND_NEXT, args).await?;
         for row in &rows {
-            scan.see(&row.text(FIND_NEXT, 0)?, row.text(FIND_NEXT, 1)?);
+            scan.see(&row.text(col!(FIND_NEXT.name))?, row.text(col!(FIND_NEXT.username))?);
         }
         let Some(last) = rows.get(usize::from(STRIDE) - 1) else { return lists.put(scan.end()).await };
-        from = args![last.text(FIND_NEXT, 0)?, last.text(FIND_NEXT, 1)?];
+        from = args![last.text(col!(FIND_NEXT.name))?, last.text(col!(FIND_NEXT.username))?];
         lists.put(std::mem::take(&mut scan.lists)).await?;
     }
 }

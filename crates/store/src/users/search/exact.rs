@@ -44,12 +44,12 @@ macro_rules! of_any_name {
 }
 
 statements! {
-    USERNAME = concat!("SELECT doc, ver", of_username!(), " ORDER BY name LIMIT $17 OFFSET $18");
-    USERNAME_COUNT = concat!("SELECT count(*)", of_username!());
-    EMAIL = concat!("SELECT doc, ver", of_email!(), " ORDER BY username LIMIT $16 OFFSET $17");
-    EMAIL_COUNT = concat!("SELECT count(*)", of_email!());
-    NAME = concat!("SELECT doc, ver", of_any_name!(), " ORDER BY name LIMIT $18 OFFSET $19");
-    NAME_COUNT = concat!("SELECT count(*)", of_any_name!());
+    pub(super) USERNAME = concat!("SELECT doc, ver", of_username!(), " ORDER BY name LIMIT $17 OFFSET $18");
+    pub(super) USERNAME_COUNT = concat!("SELECT count(*) AS total", of_username!());
+    pub(super) EMAIL = concat!("SELECT doc, ver", of_email!(), " ORDER BY username LIMIT $16 OFFSET $17");
+    pub(super) EMAIL_COUNT = concat!("SELECT count(*) AS total", of_email!());
+    pub(super) NAME = concat!("SELECT doc, ver", of_any_name!(), " ORDER BY name LIMIT $18 OFFSET $19");
+    pub(super) NAME_COUNT = concat!("SELECT count(*) AS total", of_any_name!());
 }
 
 /// Returns the plan of a query that has an exact field or a quoted word.

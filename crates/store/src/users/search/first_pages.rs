@@ -10,7 +10,9 @@ use keyraft_model::{RealmId, User};
 
 use super::{UserQuery, conditions, prefixes::is_full, read};
 use crate::{
-    Error, ReadSource, Sql, Versioned, doc,
+    Error, ReadSource, Sql, Versioned,
+    columns::col,
+    doc,
     source::{Arg, args},
     sql::statements,
     users::{
@@ -21,11 +23,11 @@ use crate::{
 
 statements! {
     // One statement: between two, a name change could move into the cache and be seen by neither.
-    FIND_LISTED = concat!("SELECT true, doc FROM usr_shortlist WHERE realm_id = $1 AND prefix = $2 UNION ALL \
-                    SELECT false, username FROM (SELECT DISTINCT username FROM usr_naming WHERE realm_id = $1 \
+    FIND_LISTED = concat!("SELECT true AS is_list, doc AS content FROM usr_shortlist WHERE realm_id = $1 AND prefix = $2 \
+                    UNION ALL SELECT false, username FROM (SELECT DISTINCT username FROM usr_naming WHERE realm_id = $1 \
                     AND (username = '' OR ", has_prefix!("email_key", "$2", "$3"), " OR ", has_prefix!("first_key", "$2", "$3"),
                    " OR ", has_prefix!("last_key", "$2", "$3"), ") ORDER BY username LIMIT $4) AS named");
-    FIND_FEW = concat!("SELECT username, CAST(sum(count(*)) OVER () AS BIGINT) FROM ", entries!(),
+    FIND_FEW = concat!("SELECT username, CAST(sum(count(*)) OVER () AS BIGINT) AS total FROM ", entries!(),
                        " GROUP BY username ORDER BY username LIMIT $5");
     FIND_BY_USERNAME = concat!(by_username!("$4", "$5"), " ORDER BY username LIMIT $4");
 }
@@ -74,7 +76,7 @@ pub(super) async fn page(
     let Some(Candidates { mut usernames, doubtful, last }) = candidates else { return Ok(None) };
     let wanted = u16::try_from(usize::from(wanted) + doubtful).unwrap_or(LENGTH).min(LENGTH);
     for row in on.rows(FIND_BY_USERNAME, [range, args![i64::from(wanted), mailbox(prefix)]].concat()).await? {
-        usernames.insert(row.text(FIND_BY_USERNAME, 0)?);
+        usernames.insert(row.text(col!(FIND_BY_USERNAME.username))?);
     }
     let are_all = last.is_none() && usernames.len() < wanted.into();
     let known = usernames.into_iter().take_while(|name| last.as_ref().is_none_or(|last| name <= last));
@@ -90,13 +92,13 @@ pub(super) async fn page(
 async fn listed(on: &impl ReadSource, range: &[Arg]) -> Result<Option<Candidates>, Error> {
     let mut found = Candidates::default();
     for row in on.rows(FIND_LISTED, [range, &[Arg::Int(LENGTH.into())]].concat()).await? {
-        if row.bool(FIND_LISTED, 0)? {
+        if row.bool(col!(FIND_LISTED.is_list))? {
             // An unreadable list counts as missing.
-            let list: Vec<String> = doc::read(FIND_LISTED, &row, 1).unwrap_or_default();
+            let list: Vec<String> = doc::read(&row, col!(FIND_LISTED.content)).unwrap_or_default();
             found.last = list.last().cloned();
             found.usernames.extend(list);
         } else {
-            found.usernames.insert(row.text(FIND_LISTED, 1)?);
+            found.usernames.insert(row.text(col!(FIND_LISTED.content))?);
             found.doubtful += 1;
         }
     }
@@ -109,10 +111,10 @@ async fn few(on: &impl ReadSource, range: &[Arg], wanted: u16) -> Result<Option<
     for row in
         on.rows(FIND_FEW, [range, &[Arg::Int(COMMON.into()), Arg::Int(wanted.into())]].concat()).await?
     {
-        if row.int(FIND_FEW, 1)? == i64::from(COMMON) {
+        if row.int(col!(FIND_FEW.total))? == i64::from(COMMON) {
             return Ok(None);
         }
-        found.usernames.insert(row.text(FIND_FEW, 0)?);
+        found.usernames.insert(row.text(col!(FIND_FEW.username))?);
     }
     found.last = found.usernames.last().filter(|_| found.usernames.len() == usize::from(wanted)).cloned();
     Ok(Some(found))

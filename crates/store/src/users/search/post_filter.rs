@@ -7,7 +7,7 @@ use super::{LinkQuery, SearchTerm, UserQuery, escape, exact_key, key, substring_
 use crate::{Error, ReadSource, Versioned, source::args, sql::statements};
 
 statements! {
-    LINKED = "SELECT doc, ver FROM usr WHERE realm_id = $1 AND username > $2 AND id IN \
+    pub(super) LINKED = "SELECT doc, ver FROM usr WHERE realm_id = $1 AND username > $2 AND id IN \
               (SELECT usr_id FROM usr_link WHERE realm_id = $1 AND ($3 = '' OR alias = $3) AND ($4 = '' OR subject = $4)) \
               ORDER BY username LIMIT $5";
 }
@@ -62,8 +62,7 @@ impl Candidates<'_> {
         let mut batch = match self.query.linked.as_ref().filter(|_| !self.query.is_restricted()) {
             Some(LinkQuery { provider, subject }) => {
                 let args = args![realm.as_str(), &self.last, provider, subject, BATCH];
-                let rows = on.rows(LINKED.uncached(), args).await?;
-                rows.iter().map(|row| super::super::from_row(LINKED, row)).collect::<Result<Vec<_>, _>>()?
+                super::read(on, LINKED.uncached(), args).await?
             }
             None => super::page(on, realm, self.query, self.read, BATCH).await?,
         };

@@ -47,23 +47,25 @@ macro_rules! firsts {
 }
 
 statements! {
-    ENTRIES = concat!("SELECT count(*) FROM ", entries!());
-    PAGE = concat!("SELECT doc, ver FROM usr WHERE realm_id = $1 AND username IN (SELECT username FROM (",
+    pub(super) ENTRIES = concat!("SELECT count(*) AS total FROM ", entries!());
+    pub(super) PAGE = concat!("SELECT doc, ver FROM usr WHERE realm_id = $1 AND username IN (SELECT username FROM (",
                    by_username!("$6", "$7"),
                    " UNION ", top!(by_distinct_email!("$2", "$3"), "by_email"),
                    " UNION ", top!(by_distinct_name!("first_key", "$2", "$3"), "by_first"),
                    " UNION ", top!(by_distinct_name!("last_key", "$2", "$3"), "by_last"),
                    ") AS found ORDER BY username LIMIT $4 OFFSET $5) ORDER BY username");
-    COUNT = concat!("SELECT count(*) FROM (SELECT username FROM (", found!("$2", "$3", "$4"), ") AS found) AS people");
-    FILTERED = concat!("SELECT doc, ver FROM (SELECT username AS name FROM (", found!("$15", "$16", "$17"),
+    pub(super) COUNT = concat!("SELECT count(*) AS total FROM (SELECT username FROM (",
+                               found!("$2", "$3", "$4"), ") AS found) AS people");
+    pub(super) FILTERED = concat!("SELECT doc, ver FROM (SELECT username AS name FROM (", found!("$15", "$16", "$17"),
                        ") AS found ORDER BY username) AS found JOIN usr ON username = name WHERE ", conditions!(),
                        " ORDER BY name LIMIT $18 OFFSET $19");
-    FILTERED_COUNT = concat!("SELECT count(*) FROM (SELECT username AS name FROM (", found!("$15", "$16", "$17"),
+    pub(super) FILTERED_COUNT = concat!("SELECT count(*) AS total FROM (SELECT username AS name FROM (",
+                             found!("$15", "$16", "$17"),
                              ") AS found) AS found JOIN usr ON username = name WHERE ", conditions!());
-    NEAR = concat!("SELECT doc, ver FROM usr WHERE realm_id = $1 AND username IN (SELECT username FROM ",
+    pub(super) NEAR = concat!("SELECT doc, ver FROM usr WHERE realm_id = $1 AND username IN (SELECT username FROM ",
                    firsts!("$2", "$3", "$6"), " ORDER BY username LIMIT $4 OFFSET $5) \
                     ORDER BY username");
-    NEAR_FILTERED = concat!("SELECT doc, ver FROM (SELECT username AS name FROM ", firsts!("$15", "$16", "$17"),
+    pub(super) NEAR_FILTERED = concat!("SELECT doc, ver FROM (SELECT username AS name FROM ", firsts!("$15", "$16", "$17"),
                             ") AS near JOIN usr ON username = name WHERE ", conditions!(),
                             " ORDER BY name LIMIT $18 OFFSET $19");
 }

@@ -107,12 +107,12 @@ macro_rules! among {
 }
 
 statements! {
-    PAGE_EXCEPT = concat!(entries!(), "SELECT doc, ver", except_denied!(), " ORDER BY username LIMIT $41 OFFSET $42");
-    COUNT_EXCEPT = concat!(entries!(), "SELECT count(*)", except_denied!());
+    pub(super) PAGE_EXCEPT = concat!(entries!(), "SELECT doc, ver", except_denied!(), " ORDER BY username LIMIT $41 OFFSET $42");
+    pub(super) COUNT_EXCEPT = concat!(entries!(), "SELECT count(*) AS total", except_denied!());
     /// Orders by an expression, or SQLite would walk the whole realm by username.
-    PAGE_AMONG = concat!(entries!(), "SELECT doc, ver", except_denied!(), among!(),
+    pub(super) PAGE_AMONG = concat!(entries!(), "SELECT doc, ver", except_denied!(), among!(),
                          " ORDER BY username || '' LIMIT $44 OFFSET $45");
-    COUNT_AMONG = concat!(entries!(), "SELECT count(*)", except_denied!(), among!());
+    pub(super) COUNT_AMONG = concat!(entries!(), "SELECT count(*) AS total", except_denied!(), among!());
 }
 
 /// The start of a composed statement, which takes [`SearchRestriction::entry_args`] after the realm.
