@@ -5,7 +5,7 @@
 use std::collections::HashSet;
 
 use axum::response::Response;
-use keyraft_cluster::session::UserSession;
+use keyraft_cluster::session::{InternalSid, UserSession};
 use keyraft_core::Error;
 use keyraft_login::identity;
 use keyraft_realm::required_actions::BuiltInAction;
@@ -89,6 +89,6 @@ async fn to_device(signed_in: &SignedInUser<'_>, session: &UserSession) -> Resul
 }
 
 /// Returns the id of a session in forms: a truncated digest of the session id.
-fn device_id(sid: &str) -> String {
-    identity::session_digest(sid).chars().take(22).collect()
+fn device_id(sid: &InternalSid) -> String {
+    identity::session_digest(sid.expose()).chars().take(22).collect()
 }

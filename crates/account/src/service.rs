@@ -119,7 +119,7 @@ impl Account {
             Box::pin(self.core.admin().end_own_sessions(&self.actor, &self.realm, self.id(), is_chosen))
                 .await?;
         for session in &ended {
-            let session_id = Some(public_sid(session).to_owned());
+            let session_id = Some(public_sid(session).to_string());
             self.core.events.emit(&Event { session_id, ..self.event(EventType::Logout, &[]) });
         }
         Ok(ended.len())
@@ -143,7 +143,7 @@ impl Account {
     /// Builds an event for the user's action. Its client is `account`, as in Keycloak.
     fn event(&self, kind: EventType, details: &[(&str, &str)]) -> Event {
         Event {
-            kind: kind.to_string(),
+            kind: kind.into(),
             realm_id: self.realm.id.clone(),
             client_id: Some(ACCOUNT.to_owned()),
             user_id: Some(self.id().to_string()),

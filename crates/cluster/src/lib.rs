@@ -20,6 +20,7 @@ mod engine;
 mod error;
 mod fencing;
 mod health;
+mod internal_sid;
 mod listing;
 mod log_targets;
 mod machine;

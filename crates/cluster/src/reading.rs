@@ -75,14 +75,14 @@ impl Cluster {
         let mut sessions = view.sessions_of_user(realm, user, kind);
 
         if view.may_be_stored_of_realm(realm) {
-            let in_memory: BTreeSet<&str> = sessions.iter().map(|session| session.sid.as_str()).collect();
+            let in_memory: BTreeSet<&str> = sessions.iter().map(|session| session.sid.expose()).collect();
             let mut stored = Box::pin(self.loader()?.sids_of_user(realm, user, kind)).await?;
             stored.retain(|sid| !in_memory.contains(sid.as_str()));
 
             for sids in stored.chunks(MAX_PER_LOAD) {
                 sessions.extend(Box::pin(self.find_several(sids, kind)).await?);
             }
-            sessions.sort_by_key(|session| Sid::parse(&session.sid));
+            sessions.sort_by_key(|session| Sid::parse(session.sid.expose()));
         }
 
         self.before_reporting_endings().await?;

@@ -108,7 +108,7 @@ impl BackingRow {
     /// Builds the row of a live session.
     pub fn of_session(session: &UserSession, version: LogVersion, now: UnixMs) -> Self {
         Self {
-            key: RowKey::Session { sid: session.sid.clone(), kind: session.kind },
+            key: RowKey::Session { sid: session.sid.expose().to_owned(), kind: session.kind },
             realm: session.realm.clone(),
             user: Some(session.user.clone()),
             clients: session.clients.keys().cloned().collect(),
@@ -159,7 +159,7 @@ impl BackingRow {
     /// Decodes the session of a live row.
     pub fn session(&self) -> Result<UserSession, RowError> {
         let session = payload::session(&self.payload)?;
-        let key = RowKey::Session { sid: session.sid.clone(), kind: session.kind };
+        let key = RowKey::Session { sid: session.sid.expose().to_owned(), kind: session.kind };
         let is_same = key == self.key
             && session.realm == self.realm
             && self.user.as_ref() == Some(&session.user)
@@ -182,7 +182,7 @@ impl BackingRow {
         self.check(now).map_err(|_| "times")?;
         let session = self.session().map_err(|_| "payload")?;
         let slot = crate::handle::slot_of_user(&session.realm, &session.user);
-        let is_at_home = crate::handle::slot_of_sid(&session.sid) == Some(slot);
+        let is_at_home = crate::handle::slot_of_sid(session.sid.expose()) == Some(slot);
         is_at_home.then_some(session).ok_or("slot")
     }
 

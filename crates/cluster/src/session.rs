@@ -4,6 +4,7 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize};
 
 use crate::SmallMap;
+pub use crate::internal_sid::InternalSid;
 
 /// The notes of a session: short strings under Keycloak's names (`AUTH_TIME`, `acr`, `loa-map`, …).
 pub type SessionNotes = SmallMap<String, String>;
@@ -45,8 +46,9 @@ pub enum SessionKind {
 /// The session of one user in one browser.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserSession {
-    /// The session ID: 24 characters of base64url, whose first ten bits encode its slot.
-    pub sid: String,
+    /// The id under which it is stored. Applications may know it by another.
+    #[serde(serialize_with = "InternalSid::write")]
+    pub sid: InternalSid,
     /// Online or offline.
     pub kind: SessionKind,
     /// Its realm.

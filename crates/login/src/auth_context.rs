@@ -16,7 +16,7 @@ mod skipped_flow;
 
 use std::sync::Arc;
 
-use keyraft_cluster::session::{SessionKind, UserSession};
+use keyraft_cluster::session::{InternalSid, SessionKind, UserSession};
 use keyraft_core::{
     Core, Error, UserRecord,
     account::handover::Handover,
@@ -224,7 +224,7 @@ impl AuthContext {
     /// Ends sessions of this realm, queues logout notifications for their clients, and returns them.
     pub(crate) async fn end_sessions(
         &self,
-        sessions: &[(String, SessionKind)],
+        sessions: &[(InternalSid, SessionKind)],
     ) -> Result<Vec<UserSession>, Error> {
         let realm = &self.browser.realm;
         let issuer = self.browser.origin.issuer(&realm.settings);

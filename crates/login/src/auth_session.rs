@@ -16,6 +16,7 @@ pub(crate) mod webauthn;
 
 use std::collections::BTreeMap;
 
+use keyraft_cluster::session::InternalSid;
 use keyraft_core::auth::action_tokens::Ticket;
 use keyraft_crypto::{encoding, random, seal::DataKeys};
 use keyraft_model::{DurationMs, FlowId, RealmId, UnixMs, UserId};
@@ -158,7 +159,8 @@ pub struct AuthSession {
     /// The time at which the page of the due action, or the consent page, was last shown.
     pub action_shown_at: Option<UnixMs>,
     /// The session that was recent enough for the requested action. It stays so while the user fills in the form.
-    pub recent: Option<String>,
+    #[serde(serialize_with = "InternalSid::write_optional")]
+    pub recent: Option<InternalSid>,
     /// Sealed separately, after the other fields.
     #[serde(skip)]
     pub extension: AuthSessionExtension,

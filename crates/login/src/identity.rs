@@ -68,7 +68,7 @@ impl Claims {
             iss: issuer.to_owned(),
             sub: session.user.to_string(),
             typ: TYP.to_owned(),
-            sid: session.sid.clone(),
+            sid: session.sid.expose().to_owned(),
             state_checker: random::base64url(32),
         }
     }
@@ -190,7 +190,11 @@ pub fn set(realm: &RealmView, session: &UserSession, signed: &Signed, now: UnixM
         return;
     }
     // As in Keycloak, this cookie lasts the realm's full maximum from now; the session itself is authoritative.
-    cookies.set(SESSION, &session_digest(sid), CookieLifetime::For(max.max(DurationMs::from_secs(1))));
+    cookies.set(
+        SESSION,
+        &session_digest(sid.as_str()),
+        CookieLifetime::For(max.max(DurationMs::from_secs(1))),
+    );
 }
 
 /// Clears the identity and `KEYCLOAK_SESSION` cookies.

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_core::{ClientView, RealmView, auth::migrated::OpenLogin};
+use keyraft_core::{
+    ClientView, RealmView,
+    auth::migrated::{OpenLogin, PublicSid},
+};
 use keyraft_crypto::digest;
 use keyraft_web::{
     CookieJar,
@@ -40,10 +43,10 @@ pub(crate) fn clear(realm: &RealmView, cookies: &mut CookieJar) {
 }
 
 /// Whether a `KEYCLOAK_SESSION` names this session as older releases did: by `realm/user/sid`, or by its SHA-256.
-pub(crate) fn is_older_session_cookie(realm: &RealmView, value: &str, sid: &str) -> bool {
+pub(crate) fn is_older_session_cookie(realm: &RealmView, value: &str, sid: PublicSid<'_>) -> bool {
     realm.is_migrated()
-        && (value.rsplit_once('/').is_some_and(|(_, last)| last == sid)
-            || value == digest::sha256_base64url(sid.as_bytes()))
+        && (value.rsplit_once('/').is_some_and(|(_, last)| last == sid.as_str())
+            || value == digest::sha256_base64url(sid.as_str().as_bytes()))
 }
 
 /// Starts a login again whose page Keycloak rendered; `None` if this request comes from no such page.

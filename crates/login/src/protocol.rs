@@ -11,11 +11,14 @@ use axum::response::Response;
 use futures::future::BoxFuture;
 use keyraft_cluster::{
     command::{HandleHash, LogoutNotification, NewClientSession, NewCode},
-    session::{ClientSession, SessionNotes, UserSession},
+    session::{ClientSession, InternalSid, SessionNotes, UserSession},
 };
 use keyraft_core::{
     ClientView, Core, Error, RealmView,
-    auth::{admission::Admitted, migrated::OpenLogin},
+    auth::{
+        admission::Admitted,
+        migrated::{OpenLogin, PublicSid},
+    },
     services::external_mappers::MapperFailure,
 };
 use keyraft_model::{Client, Event, EventError, EventType, InvitationId, PageError, ScopeId, UnixMs};
@@ -126,7 +129,7 @@ impl BrowserContext {
             core.events.emit(&MapperFailure::annotate(
                 error,
                 Event {
-                    kind: EventType::LoginError.to_string(),
+                    kind: EventType::LoginError.into(),
                     realm_id: self.realm.id.clone(),
                     ip_address: Some(self.origin.client_ip.to_string()),
                     ..Event::default()
@@ -238,7 +241,7 @@ pub trait LoginProtocol: Send + Sync {
         browser: &BrowserContext,
         request: &LoginRequest,
         finished: &FinishedLogin,
-        sid: &str,
+        sid: &InternalSid,
     ) -> Result<SessionGrant, AbortReason>;
 
     /// Adds the parts of a grant that must be read or stored, before the session is started.
@@ -247,7 +250,7 @@ pub trait LoginProtocol: Send + Sync {
         _: &'a BrowserContext,
         _: &'a LoginRequest,
         _: &'a FinishedLogin,
-        _sid: &'a str,
+        _sid: &'a InternalSid,
         _: &'a mut SessionGrant,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(std::future::ready(Ok(())))
@@ -328,14 +331,13 @@ pub trait LoginProtocol: Send + Sync {
         Box::pin(std::future::ready(Ok(refused)))
     }
 
-    /// Notifies a client that a session has ended. Succeeds without a request if the client wants no notification.
-    ///
-    /// Here and in [`Self::front_channel`], `sid` is the session's public id.
+    /// Notifies a client that the session `sid` has ended. Succeeds without a request if the client wants no notification.
     fn notify_logout<'a>(
         &'a self,
         realm: &'a RealmView,
         client: &'a ClientView,
         notification: &'a LogoutNotification,
+        sid: PublicSid<'a>,
         now: UnixMs,
     ) -> BoxFuture<'a, Result<(), Error>>;
 
@@ -344,7 +346,7 @@ pub trait LoginProtocol: Send + Sync {
         &self,
         _: &RealmRequest,
         _: &Client,
-        _sid: &str,
+        _sid: PublicSid<'_>,
         _: &ClientSession,
     ) -> Option<FrontChannel> {
         None

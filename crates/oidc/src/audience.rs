@@ -1,7 +1,7 @@
 //! Checks the audience of a bearer token (RFC 9068 section 4).
 
 use keyraft_cluster::session::SessionNotes;
-use keyraft_core::Error;
+use keyraft_core::{Error, auth::migrated::PublicSid};
 use keyraft_web::RequestOrigin;
 use keyraft_wire::oidc::claims::Claims;
 
@@ -31,7 +31,7 @@ impl Bearer {
         let context = subject.context(RequestValues {
             issuer: &issuer,
             base_url: origin.realm_base(&realm.settings),
-            sid: token.text("sid"),
+            sid: token.text("sid").map(PublicSid::from_text),
             session_notes: self.session.as_ref().map_or(&none, |session| &session.notes),
             acr: None,
             nonce: None,

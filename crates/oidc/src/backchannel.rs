@@ -3,7 +3,10 @@
 use keyraft_cluster::command::LogoutNotification;
 use keyraft_core::{
     ClientView, Core, Error, RealmView,
-    auth::logout::{BackChannel, back_channel},
+    auth::{
+        logout::{BackChannel, back_channel},
+        migrated::PublicSid,
+    },
     services::outbound::UrlSource,
 };
 use keyraft_crypto::random;
@@ -26,10 +29,11 @@ pub(crate) async fn post_logout_token(
     realm: &RealmView,
     client: &ClientView,
     notification: &LogoutNotification,
+    sid: PublicSid<'_>,
     now: UnixMs,
 ) -> Result<(), Error> {
     let Some(BackChannel::Form(url)) = back_channel(&client.client) else { return Ok(()) };
-    let token = logout_token(realm, client, notification, now)?;
+    let token = logout_token(realm, client, notification, sid, now)?;
     let source = UrlSource::of_client(&client.client);
     let posted = core.outbound.post_form(&url, source, &[("logout_token", token.as_str())]).await;
     posted.map(drop).map_err(|error| Error::Unavailable(Box::new(error)))
@@ -40,6 +44,7 @@ fn logout_token(
     realm: &RealmView,
     client: &ClientView,
     notification: &LogoutNotification,
+    sid: PublicSid<'_>,
     now: UnixMs,
 ) -> Result<String, Error> {
     let settings = &client.client;
@@ -57,7 +62,7 @@ fn logout_token(
         aud: vec![settings.client_id.as_str().into()],
         sub: Some(subject::at_client(realm, &notification.issuer, client, &notification.user).into()),
         typ: Some("Logout".into()),
-        sid: names_session.then(|| notification.sid.as_str().into()),
+        sid: names_session.then(|| sid.as_str().into()),
         events: Some(events),
         ..Claims::default()
     };

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use keyraft_cluster::command::HandleHash;
+use keyraft_cluster::{command::HandleHash, session::InternalSid};
 use keyraft_crypto::{digest, random};
 use keyraft_model::ClientUuid;
 
@@ -13,7 +13,7 @@ use keyraft_model::ClientUuid;
 pub(crate) struct Code<'a> {
     text: &'a str,
     /// The session that it was issued in.
-    pub sid: &'a str,
+    pub sid: InternalSid,
 }
 
 impl<'a> Code<'a> {
@@ -25,7 +25,10 @@ impl<'a> Code<'a> {
         else {
             return None;
         };
-        (!secret.is_empty() && !sid.is_empty() && !client.is_empty()).then_some(Self { text, sid })
+        if secret.is_empty() || sid.is_empty() || client.is_empty() {
+            return None;
+        }
+        Some(Self { text, sid: sid.into() })
     }
 
     /// Returns the hash under which the cluster stores the code.
@@ -41,8 +44,8 @@ impl fmt::Debug for Code<'_> {
 }
 
 /// Generates a code and its hash.
-pub(crate) fn new(sid: &str, client: &ClientUuid) -> (String, HandleHash) {
-    let code = format!("{}.{sid}.{client}", random::uuid());
+pub(crate) fn new(sid: &InternalSid, client: &ClientUuid) -> (String, HandleHash) {
+    let code = format!("{}.{}.{client}", random::uuid(), sid.expose());
     let hash = digest::sha256(code.as_bytes());
     (code, hash)
 }
@@ -53,11 +56,11 @@ mod tests {
 
     #[test]
     fn code_names_its_session_and_is_redacted_in_debug_output() {
-        let (text, hash) = new("AAAAAAAAAAAAAAAAAAAAAAAA", &"c".into());
+        let (text, hash) = new(&"AAAAAAAAAAAAAAAAAAAAAAAA".into(), &"c".into());
 
         let code = Code::parse(&text).unwrap();
 
-        assert_eq!((code.sid, code.hash()), ("AAAAAAAAAAAAAAAAAAAAAAAA", hash));
+        assert_eq!((code.sid.expose(), code.hash()), ("AAAAAAAAAAAAAAAAAAAAAAAA", hash));
         assert_eq!(format!("{code:?}"), "Code(…)");
         for bad in ["", "x", "a.b", "a..c", ".b.c", "a.b.c.d"] {
             assert!(Code::parse(bad).is_none(), "{bad}");

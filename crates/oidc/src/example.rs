@@ -6,7 +6,10 @@ pub mod explain;
 use std::sync::Arc;
 
 use keyraft_cluster::{handle, session::SessionNotes};
-use keyraft_core::{ClientView, Error, RealmView, UserRecord, services::external_mappers::ClaimsPurpose};
+use keyraft_core::{
+    ClientView, Error, RealmView, UserRecord, auth::migrated::PublicSid,
+    services::external_mappers::ClaimsPurpose,
+};
 use keyraft_crypto::random;
 use keyraft_model::UnixMs;
 use keyraft_realm::limits;
@@ -120,7 +123,7 @@ async fn with_builder<T>(
     let moment = RequestValues {
         issuer: case.issuer,
         base_url: case.base_url,
-        sid: Some(&sid),
+        sid: Some(PublicSid::from_text(&sid)),
         session_notes: &notes,
         acr: Some("1"),
         nonce: None,

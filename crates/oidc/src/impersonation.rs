@@ -1,5 +1,6 @@
 //! Signs an administrator's browser in as another user.
 
+use keyraft_cluster::session::InternalSid;
 use keyraft_core::{Error, RealmView, UserRecord, identity::actor::Actor};
 use keyraft_login::identity;
 use keyraft_realm::admin_roles::Principal;
@@ -15,7 +16,7 @@ pub struct Impersonator<'a> {
     /// Their permissions.
     pub actor: &'a Actor,
     /// The browser's session in the user's realm, if it is known: the identity cookie may not reach the caller's path.
-    pub current_sid: Option<&'a str>,
+    pub current_sid: Option<&'a InternalSid>,
     /// Whether the session in which they ask is itself an impersonation.
     pub is_impersonated: bool,
 }
@@ -39,7 +40,7 @@ pub async fn sign_in(
 
     let issuer = origin.issuer(&realm.settings);
     let current = identity::find(&oidc.core, realm, &issuer, cookies).await?;
-    let current = current_sid.or(current.as_ref().map(|identity| identity.session.sid.as_str()));
+    let current = current_sid.or(current.as_ref().map(|identity| &identity.session.sid));
     let (session, now) = oidc.core.impersonate(actor, realm, user, principal, current).await?;
     let signed = identity::sign(&oidc.core, realm, &issuer, &session, now).await?;
     identity::set(realm, &session, &signed, now, cookies);

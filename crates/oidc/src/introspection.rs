@@ -13,7 +13,7 @@ use http::{HeaderValue, StatusCode, header};
 use keyraft_cluster::session::SessionNotes;
 use keyraft_core::{
     ClientView,
-    auth::eligibility,
+    auth::{eligibility, migrated::PublicSid},
     services::external_mappers::{ClaimsPurpose, MapperFailure},
 };
 use keyraft_model::{
@@ -309,7 +309,7 @@ impl Introspection<'_> {
         let context = subject.context(RequestValues {
             issuer: &self.req.issuer,
             base_url: self.req.base_url(),
-            sid: self.token.text("sid"),
+            sid: self.token.text("sid").map(PublicSid::from_text),
             session_notes: session.map_or(&none, |session| &session.notes),
             acr: held.and_then(|held| held.notes.get(notes::ACR)).map_or(Some("1"), |acr| Some(acr)),
             nonce: None,

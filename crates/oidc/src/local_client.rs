@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 
 use keyraft_cluster::{
     SessionView,
-    session::{SessionKind, UserSession},
+    session::{InternalSid, SessionKind, UserSession},
 };
 use keyraft_core::{
     ClientView, Error, RealmView,
@@ -56,15 +56,15 @@ pub async fn redeem_for_session(
     oidc: &Oidc,
     req: &RealmRequest,
     redemption: CodeRedemption<'_>,
-) -> Result<Result<String, String>, Error> {
+) -> Result<Result<InternalSid, String>, Error> {
     let without_refresh_tokens = |view: Arc<ClientView>| {
         let mut client = view.client.clone();
         client.attributes.insert(client_attribute::USE_REFRESH_TOKENS.key.to_owned(), "false".to_owned());
         Arc::new(ClientView { client, ver: view.ver, scope_mappings: view.scope_mappings.clone() })
     };
-    let sid = crate::code::Code::parse(redemption.code).map_or("", |code| code.sid);
+    let sid = crate::code::Code::parse(redemption.code).map_or_else(|| "".into(), |code| code.sid);
     let tokens = redeem_as(oidc, req, redemption, without_refresh_tokens).await?;
-    Ok(tokens.map(|_| sid.to_owned()))
+    Ok(tokens.map(|_| sid))
 }
 
 /// Redeems a code with the settings that `adjust` makes of the client's.
@@ -134,7 +134,7 @@ pub async fn find(
     path: AdmissionPath,
     realm: &RealmView,
     client_id: &str,
-    sid: &str,
+    sid: &InternalSid,
     issued: UnixMs,
 ) -> Result<Result<ActiveSession, Option<admission::AdmissionRefusal>>, Error> {
     let check = |view| async move { check(oidc, &view, path, realm, client_id, sid, issued).await };
@@ -171,7 +171,7 @@ async fn check(
     path: AdmissionPath,
     realm: &RealmView,
     client_id: &str,
-    sid: &str,
+    sid: &InternalSid,
     issued: UnixMs,
 ) -> Result<ActiveSession, NotActive> {
     let session = oidc.core.sessions.find_from(view, realm, sid.into(), SessionKind::Online).await?;

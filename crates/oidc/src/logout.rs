@@ -166,13 +166,10 @@ async fn answer(
     }
     let request = LogoutRequest::read(oidc, req, params).await?;
     let cx = LogoutContext::find(oidc, req, query).await?;
-    let hinted = request.hint.as_ref().and_then(|hint| hint.text("sid")).map(str::to_owned);
+    let hinted = request.hint.as_ref().and_then(|hint| hint.text("sid"));
     match (&cx.session, hinted) {
         // The ID token belongs to this session, or the browser has none, so the token alone identifies the session.
-        (Some(session), Some(sid)) if public_sid(session) == sid => {
-            let own = session.sid.clone();
-            cx.end(&request, Some(own)).await
-        }
+        (Some(session), Some(sid)) if public_sid(session).as_str() == sid => cx.end(&request, None).await,
         (None, Some(sid)) => cx.end(&request, Some(sid)).await,
         (None, None) if request.hint.is_some() || request.next.is_some() => cx.end(&request, None).await,
         // Neither the browser's session nor the hinted one ends without confirmation.

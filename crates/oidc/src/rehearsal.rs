@@ -4,7 +4,11 @@
 //! leave this module. No session is started.
 
 use keyraft_cluster::{handle, session::SessionNotes};
-use keyraft_core::{Error, auth::admission::SecondFactor, services::external_mappers::ClaimsPurpose};
+use keyraft_core::{
+    Error,
+    auth::{admission::SecondFactor, migrated::PublicSid},
+    services::external_mappers::ClaimsPurpose,
+};
 use keyraft_crypto::random;
 use keyraft_model::{Client, HasSettings as _, UnixMs, client_attribute};
 use keyraft_realm::token_protection::{self, ProtectedContent};
@@ -50,7 +54,7 @@ pub async fn issue(oidc: &Oidc, request: ExampleRequest<'_>) -> Result<(), Error
     let context = subject.context(RequestValues {
         issuer,
         base_url,
-        sid: Some(&sid),
+        sid: Some(PublicSid::from_text(&sid)),
         session_notes: &session_notes,
         acr: Some("1"),
         nonce: None,

@@ -162,7 +162,7 @@ fn emit_event(oidc: &Oidc, req: &RealmRequest, client: &ClientView, revoked: &Re
     if revoked.is_access {
         event.details.extend(details([("token_id", id)]));
     } else {
-        event.session_id = session.map(|session| public_sid(session).to_owned());
+        event.session_id = session.map(|session| public_sid(session).to_string());
         let kind = if token.is_offline() { "Offline" } else { "Refresh" };
         event.details.extend(details([
             ("refresh_token_id", id),

@@ -266,7 +266,7 @@ async fn answer(
     let response = claims_response(oidc, req, &live, bearer, scopes, recipient.as_ref(), now).await?;
     let event = || Event {
         user_id: Some(live.user.user.id.to_string()),
-        session_id: live.session.as_ref().map(|session| public_sid(session).to_owned()),
+        session_id: live.session.as_ref().map(|session| public_sid(session).to_string()),
         details: details([
             BY_TOKEN,
             ("signature_required", if is_signed(&live.client) { "true" } else { "false" }),

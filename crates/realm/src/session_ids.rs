@@ -1,8 +1,9 @@
 //! Returns the id under which applications know a session, which differs from the stored one after a migration.
 
-use std::ops::Range;
+use std::{fmt, ops::Range};
 
-use keyraft_cluster::session::UserSession;
+use keyraft_cluster::session::{InternalSid, UserSession};
+use serde::Serialize;
 
 /// The user session note that holds Keycloak's id of the session.
 pub const SID_NOTE: &str = "keycloak-sid";
@@ -11,13 +12,47 @@ pub const SID_NOTE: &str = "keycloak-sid";
 /// last characters stay hashed, because indexes and buckets rely on their spread.
 pub const MARK: (Range<usize>, &str) = (17..23, "-moved");
 
-/// Returns the id that tokens, logouts, events and APIs show for a session: Keycloak's if it was migrated.
-pub fn public_sid(session: &UserSession) -> &str {
-    let noted = if is_internal(&session.sid) { session.notes.get(SID_NOTE) } else { None };
-    noted.unwrap_or(&session.sid)
+/// The id that tokens, assertions, logouts, events and APIs show for a session.
+///
+/// [`public_sid`] returns it. For a session that was not migrated, it has the same text as the [`InternalSid`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(transparent)]
+pub struct PublicSid<'a>(&'a str);
+
+impl<'a> PublicSid<'a> {
+    /// Wraps text that is a public id already, such as the `sid` claim of a verified token.
+    pub fn from_text(text: &'a str) -> Self {
+        Self(text)
+    }
+
+    /// The id as text.
+    pub fn as_str(self) -> &'a str {
+        self.0
+    }
 }
 
-/// Whether this is the internal id of a migrated session.
-pub fn is_internal(sid: &str) -> bool {
-    sid.get(MARK.0) == Some(MARK.1)
+impl fmt::Display for PublicSid<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.0)
+    }
+}
+
+/// Returns the id by which applications know a session: Keycloak's if it was migrated.
+pub fn public_sid(session: &UserSession) -> PublicSid<'_> {
+    if is_migrated(&session.sid)
+        && let Some(keycloak_sid) = session.notes.get(SID_NOTE)
+    {
+        return PublicSid(keycloak_sid);
+    }
+    PublicSid(session.sid.expose())
+}
+
+/// Whether the session with this id was migrated, so that applications know it by another.
+pub fn is_migrated(sid: &InternalSid) -> bool {
+    has_mark(sid.expose())
+}
+
+/// Whether a text has the [`MARK`] of a migrated session's internal id.
+pub fn has_mark(text: &str) -> bool {
+    text.get(MARK.0) == Some(MARK.1)
 }

@@ -11,7 +11,7 @@ use std::io::{Read as _, Write as _};
 use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 use keyraft_cluster::{
     command::{HandleHash, OnceKey, OnceKind},
-    session::SessionKind,
+    session::{InternalSid, SessionKind},
 };
 use keyraft_core::{Core, Error, RealmView};
 use keyraft_crypto::{digest, encoding, random, seal::DataKeys};
@@ -30,7 +30,8 @@ struct Stored {
     /// The message's XML, compressed with DEFLATE.
     deflated: Vec<u8>,
     /// The session that the message announces.
-    sid: Option<String>,
+    #[serde(serialize_with = "InternalSid::write_optional")]
+    sid: Option<InternalSid>,
     /// The lifespan with which it was stored. The realm's setting may change before its marker is written.
     lifespan_secs: i64,
 }
@@ -49,12 +50,12 @@ impl Mailbox<'_> {
         self,
         issuer: &str,
         message: &Element,
-        sid: Option<&str>,
+        sid: Option<&InternalSid>,
     ) -> Result<Artifact, Error> {
         let artifact = Artifact::new(issuer, random::bytes());
         let lifespan_secs = self.realm.access_code_lifespan.max(1);
         let deflated = deflate(&message.to_xml()).map_err(internal)?;
-        let stored = Stored { deflated, sid: sid.map(str::to_owned), lifespan_secs };
+        let stored = Stored { deflated, sid: sid.cloned(), lifespan_secs };
         let plain = postcard::to_vec(&stored).map_err(internal)?;
         let sealed = self.keys().seal_bytes(&artifact.handle, &plain);
         if sealed.len() > MAX_STORED {
@@ -83,7 +84,7 @@ impl Mailbox<'_> {
         let plain = self.keys().open_bytes(&artifact.handle, &sealed).map_err(internal)?;
         let stored: Stored = postcard::from_bytes(&plain).map_err(internal)?;
         if let Some(sid) = &stored.sid {
-            let session = sessions.find(self.realm, sid, SessionKind::Online).await?;
+            let session = sessions.find_internal(self.realm, sid, SessionKind::Online).await?;
             if session.is_none_or(|session| session.clients.get(&self.client.id).is_none()) {
                 return Ok(None);
             }

@@ -9,7 +9,10 @@ mod names;
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
-    auth::{admission::SecondFactor, migrated::public_sid},
+    auth::{
+        admission::SecondFactor,
+        migrated::{PublicSid, public_sid},
+    },
     services::external_mappers::ClaimsPurpose,
 };
 use keyraft_model::{
@@ -165,7 +168,7 @@ fn lifespan(client: &Client, of_realm: i64) -> DurationMs {
 }
 
 /// Returns the `SessionIndex` of a client session, in Keycloak's form.
-pub(crate) fn session_index(sid: &str, client: &ClientUuid) -> String {
+pub(crate) fn session_index(sid: PublicSid<'_>, client: &ClientUuid) -> String {
     format!("{sid}::{client}")
 }
 

@@ -2,6 +2,7 @@
 
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
+use keyraft_cluster::session::InternalSid;
 use keyraft_core::{Core, Error, RealmView};
 use keyraft_model::Client;
 use keyraft_web::{Frame, Locales, Messages, Page, RequestOrigin, page::redirect, pages::FormPostPage};
@@ -56,7 +57,7 @@ impl Delivery<'_> {
         core: &Core,
         locales: &Locales,
         message: &Element,
-        sid: Option<&str>,
+        sid: Option<&InternalSid>,
     ) -> Result<Response, Error> {
         let mut url = self.checked_url()?;
         let issuer = self.origin.issuer(&self.realm.settings);

@@ -265,7 +265,7 @@ impl Ending<'_> {
             details.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?.to_owned())));
         Event {
             user_id: Some(ended.user.to_string()),
-            session_id: Some(public_sid(&ended).to_owned()),
+            session_id: Some(public_sid(&ended).to_string()),
             details: details.collect(),
             ..self.logout.event(EventType::Logout, Some(&self.accepted.client.client.client_id))
         }

@@ -5,10 +5,12 @@ use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_cluster::{
     command::{LogoutNotification, NewClientSession},
-    session::{ClientSession, SessionKind, SessionNotes},
+    session::{ClientSession, InternalSid, SessionKind, SessionNotes},
 };
 use keyraft_core::{
-    ClientView, Core, Error, RealmView, auth::migrated::OpenLogin, services::external_mappers::ClaimsPurpose,
+    ClientView, Core, Error, RealmView,
+    auth::migrated::{OpenLogin, PublicSid},
+    services::external_mappers::ClaimsPurpose,
 };
 use keyraft_crypto::keys::Algorithm;
 use keyraft_login::{
@@ -88,7 +90,7 @@ impl SamlProtocol {
         let response = assertions::response(&self.core, authentication).await?;
         let delivery = Delivery { realm: &realm, ..delivery(browser, sign_on) };
         if sign_on.consumer.by_artifact {
-            let sid = Some(granted.session.sid.as_str());
+            let sid = Some(&granted.session.sid);
             return delivery.send_artifact(&self.core, &browser.locales, &response, sid).await;
         }
         delivery.send_directly(&browser.locales, MessageParameter::Response, response)
@@ -105,7 +107,7 @@ impl LoginProtocol for SamlProtocol {
         browser: &BrowserContext,
         request: &LoginRequest,
         _: &FinishedLogin,
-        _: &str,
+        _: &InternalSid,
     ) -> Result<SessionGrant, AbortReason> {
         let realm = &browser.realm;
         let client = &browser.client.client;
@@ -147,7 +149,7 @@ impl LoginProtocol for SamlProtocol {
         browser: &'a BrowserContext,
         request: &'a LoginRequest,
         finished: &'a FinishedLogin,
-        sid: &'a str,
+        sid: &'a InternalSid,
         grant: &'a mut SessionGrant,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
@@ -169,7 +171,7 @@ impl LoginProtocol for SamlProtocol {
                 }
             }
             // The client keeps any name from an earlier login, which its logout needs.
-            let session = core.sessions.find(realm, sid, SessionKind::Online).await?;
+            let session = core.sessions.find_internal(realm, sid, SessionKind::Online).await?;
             if let Some(earlier) = session.as_ref().and_then(|session| session.clients.get(&client.client.id))
             {
                 grant.client.notes.clone_from(&earlier.notes);
@@ -279,7 +281,7 @@ impl LoginProtocol for SamlProtocol {
         &self,
         req: &RealmRequest,
         client: &Client,
-        sid: &str,
+        sid: PublicSid<'_>,
         session: &ClientSession,
     ) -> Option<FrontChannel> {
         crate::logout::visit(req, client, sid, session)
@@ -299,9 +301,10 @@ impl LoginProtocol for SamlProtocol {
         realm: &'a RealmView,
         client: &'a ClientView,
         notification: &'a LogoutNotification,
+        sid: PublicSid<'a>,
         now: UnixMs,
     ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(crate::logout::notify(&self.core, realm, client, notification, now))
+        Box::pin(crate::logout::notify(&self.core, realm, client, notification, sid, now))
     }
 }
 

@@ -31,7 +31,7 @@ fn session(realm: &RealmId, client: &str, now: UnixMs) -> UserSession {
         chains: SmallMap::default(),
     };
     UserSession {
-        sid: handle::new_sid(realm, &user),
+        sid: handle::new_sid(realm, &user).into(),
         kind: SessionKind::Online,
         realm: realm.clone(),
         user,

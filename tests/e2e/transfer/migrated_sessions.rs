@@ -101,7 +101,7 @@ impl Moved<'_> {
         let user = UserId::from(self.alice.id.as_str());
         let notes = [(migrated::SID_NOTE, sid.to_owned()), ("AUTH_TIME", self.then.to_string())];
         UserSession {
-            sid: migrated::internal_sid(&self.id, &user, sid),
+            sid: migrated::internal_sid(&self.id, &user, sid).into(),
             kind,
             realm: self.id.clone(),
             user,
@@ -131,7 +131,7 @@ impl Moved<'_> {
         realm.value.set_migrated_lockouts(&self.lockouts);
         let rows: Vec<_> = sessions.iter().map(row).collect();
         let mut ids: Vec<_> =
-            sessions.iter().map(|one| (one.sid.as_str(), migrated::public_sid(one))).collect();
+            sessions.iter().map(|one| (one.sid.expose(), migrated::public_sid(one).as_str())).collect();
         ids.retain(|(_, public)| [SID, UUID].contains(public));
         ids.dedup();
         db.write(async |tx| {
@@ -168,7 +168,7 @@ impl Moved<'_> {
 fn row(session: &UserSession) -> SessionRow {
     let row = BackingRow::of_session(session, LogVersion::default(), session.started);
     SessionRow {
-        sid: session.sid.clone(),
+        sid: session.sid.expose().to_owned(),
         offline: session.kind == SessionKind::Offline,
         realm: row.realm,
         user: session.user.clone(),

@@ -77,7 +77,7 @@ pub(super) async fn end_all(cx: &ApiContext) -> Result<Reply, ApiError> {
 
 /// `DELETE /sessions/{id}`: ends one of the user's sessions. Another user's session is ignored.
 pub(super) async fn end(cx: &ApiContext, sid: &str) -> Result<Reply, ApiError> {
-    cx.account.end_sessions(|session| public_sid(session) == sid).await?;
+    cx.account.end_sessions(|session| public_sid(session).as_str() == sid).await?;
     Ok(Reply::NoContent)
 }
 
@@ -108,7 +108,7 @@ async fn represent_session(cx: &ApiContext, session: &UserSession) -> Result<Val
         clients.push(Value::from(output));
     }
     let mut output = Map::new();
-    output.insert("id".into(), public_sid(session).into());
+    output.insert("id".into(), public_sid(session).as_str().into());
     output.insert("ipAddress".into(), session.ip_address.clone().into());
     output.insert("started".into(), session.started.secs().into());
     output.insert("lastAccess".into(), session.last_use.secs().into());

@@ -91,7 +91,7 @@ async fn row(
 ) -> Result<Option<Value>, Error> {
     let Some(user) = cx.core.user(&cx.realm, &session.user).await? else { return Ok(None) };
     let name = &user.user.username;
-    let fits = [name.as_str(), &session.ip_address, public_sid(session)]
+    let fits = [name.as_str(), &session.ip_address, public_sid(session).as_str()]
         .iter()
         .any(|text| text.to_lowercase().contains(search));
     if !fits {

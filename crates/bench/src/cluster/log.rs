@@ -128,14 +128,14 @@ async fn sign_in(cluster: &Cluster, number: usize) -> Result<String> {
         login: None,
     };
     match cluster.write(Command::StartSession(start)).await? {
-        CommandOutcome::Started { session, .. } => Ok(session.sid),
+        CommandOutcome::Started { session, .. } => Ok(session.sid.expose().to_owned()),
         other => bail!("{other:?}"),
     }
 }
 
 async fn attach(cluster: &Cluster, number: usize, sid: String) -> Result<()> {
     let attach = AttachClient {
-        sid,
+        sid: sid.into(),
         realm: realm(),
         user: user(number),
         client: client("3f1c0a52-7a0d-4a6e-9c41-0d6b4d5f0a02"),

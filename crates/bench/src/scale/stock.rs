@@ -116,11 +116,12 @@ impl Stock {
 
         for number in numbers {
             session.user = self.user_of(number);
-            session.sid = self.sid_of(number);
+            session.sid = self.sid_of(number).into();
             let row = BackingRow::of_session(&session, LogVersion::default(), session.started);
             let doc = encoding::base64(&row.payload);
 
             let UserSession { sid, realm, user, started, .. } = &session;
+            let sid = sid.expose();
             let bucket = sid.bytes().next_back().unwrap_or_default() % BUCKETS;
             writeln!(sessions, "{sid},f,{realm},{user},f,{},{},{bucket},{doc},0,1", started.0, expires.0)?;
             writeln!(by_client, "{realm},{client},f,{sid}")?;

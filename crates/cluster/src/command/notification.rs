@@ -3,7 +3,7 @@
 use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize};
 
-use crate::session::SessionKind;
+use crate::session::{InternalSid, SessionKind};
 
 /// The clients to notify when a session ends.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,7 +51,8 @@ pub struct NewNotification {
     /// Its user.
     pub user: UserId,
     /// The session ID.
-    pub sid: String,
+    #[serde(serialize_with = "InternalSid::write")]
+    pub sid: InternalSid,
     /// Online or offline session.
     pub kind: SessionKind,
     /// The clients to notify.
@@ -70,7 +71,8 @@ pub struct LogoutNotification {
     /// Its user.
     pub user: UserId,
     /// The session ID.
-    pub sid: String,
+    #[serde(serialize_with = "InternalSid::write")]
+    pub sid: InternalSid,
     /// Online or offline session.
     pub kind: SessionKind,
     /// The clients that have not been notified yet.

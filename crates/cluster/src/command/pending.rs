@@ -4,7 +4,7 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize};
 
 use super::HandleHash;
-use crate::session::SessionNotes;
+use crate::session::{InternalSid, SessionNotes};
 
 /// The kinds of data that a login in progress stores outside its cookie, at most one of each per login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -102,7 +102,8 @@ pub enum PollOutcome {
     /// The user approved the request. Returned only once.
     Approved {
         /// The ID of the user's session.
-        sid: String,
+        #[serde(serialize_with = "InternalSid::write")]
+        sid: InternalSid,
         /// The user.
         user: UserId,
         /// Granted scope.

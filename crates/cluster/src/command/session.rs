@@ -4,7 +4,7 @@ use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize};
 
 use super::HandleHash;
-use crate::session::{SessionKind, SessionNotes, SessionTimeouts};
+use crate::session::{InternalSid, SessionKind, SessionNotes, SessionTimeouts};
 
 /// See [`super::Command::StartSession`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +35,8 @@ pub struct StartSession {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttachClient {
     /// The session ID.
-    pub sid: String,
+    #[serde(serialize_with = "InternalSid::write")]
+    pub sid: InternalSid,
     /// The realm that the caller serves; a session of another one is not found.
     pub realm: RealmId,
     /// The expected user. The command is rejected if the session belongs to another.
@@ -136,7 +137,8 @@ pub struct RedeemCode {
     /// SHA-256 of the code.
     pub hash: HandleHash,
     /// The session ID from the code's middle part, which determines the slot.
-    pub sid: String,
+    #[serde(serialize_with = "InternalSid::write")]
+    pub sid: InternalSid,
     /// The authenticated client.
     pub client: ClientUuid,
     /// The redirect URI of the token request.
@@ -149,7 +151,8 @@ pub struct RedeemCode {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RotateRefresh {
     /// The session ID.
-    pub sid: String,
+    #[serde(serialize_with = "InternalSid::write")]
+    pub sid: InternalSid,
     /// Online or offline session.
     pub kind: SessionKind,
     /// The authenticated client that owns the token.
@@ -200,7 +203,8 @@ pub enum FenceScope {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokeGrant {
     /// The session ID.
-    pub sid: String,
+    #[serde(serialize_with = "InternalSid::write")]
+    pub sid: InternalSid,
     /// The authenticated client that owns the token.
     pub client: ClientUuid,
     /// The presented token.

@@ -305,7 +305,7 @@ impl State {
             return Err("slot index out of range");
         }
         for (session, row) in slot.sessions {
-            let sid = Sid::parse(&session.sid).filter(|sid| sid.slot() == index);
+            let sid = Sid::parse(session.sid.expose()).filter(|sid| sid.slot() == index);
             let sid = sid.ok_or("a session is in the wrong slot")?;
             self.put_session(sid, &session, row);
         }

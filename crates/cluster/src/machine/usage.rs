@@ -214,7 +214,7 @@ pub(crate) fn of_notification(entry: &OutboxEntry) -> u64 {
         + text(issuer)
         + id(realm.as_str())
         + id(user.as_str())
-        + text(sid)
+        + text(sid.expose())
         + recipients
 }
 

@@ -26,7 +26,7 @@ const ISSUED_MAX: usize = 64;
 /// Decides `RotateRefresh`.
 pub(crate) fn rotate(state: &State, rotate: &RotateRefresh) -> Decision {
     let now = state.clock;
-    let (sid, mut session) = match user_sessions::to_change(state, &rotate.sid, rotate.kind) {
+    let (sid, mut session) = match user_sessions::to_change(state, rotate.sid.expose(), rotate.kind) {
         Ok(found) => found,
         Err(missing) => return missing.or(CommandOutcome::Rotated(RotationOutcome::NoSession)),
     };

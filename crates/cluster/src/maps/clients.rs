@@ -42,7 +42,7 @@ pub(crate) fn grant(session: &mut UserSession, new: &NewClientSession, now: Unix
 /// Decides `AttachClient`, or `AttachExchangeClient` if there is a `subject_client`.
 pub(crate) fn attach(state: &State, attach: &AttachClient, subject_client: Option<&ClientUuid>) -> Decision {
     let now = state.clock;
-    let (sid, mut session) = match user_sessions::to_change(state, &attach.sid, SessionKind::Online) {
+    let (sid, mut session) = match user_sessions::to_change(state, attach.sid.expose(), SessionKind::Online) {
         Ok(found) => found,
         Err(missing) => return missing.or(CommandOutcome::NoSession),
     };

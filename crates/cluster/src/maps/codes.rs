@@ -55,7 +55,7 @@ pub(crate) fn find<'a>(state: &'a State, sid: &str, hash: &HandleHash) -> Option
 
 /// Decides `RedeemCode`.
 pub(crate) fn redeem(state: &State, redeem: &RedeemCode) -> Decision {
-    let Some(code) = find(state, &redeem.sid, &redeem.hash) else {
+    let Some(code) = find(state, redeem.sid.expose(), &redeem.hash) else {
         return answer(RedemptionOutcome::Unknown);
     };
     match &code.state {
@@ -79,13 +79,13 @@ pub(crate) fn redeem_offline(state: &State, code: &RedeemCode, grant: &OfflineGr
     if let CommandOutcome::Redeemed(redemption) = &mut decision.outcome
         && let RedemptionOutcome::Redeemed { session, .. } = redemption.as_mut()
     {
-        let offline = clients::start_offline(state, &code.sid, &code.client, grant);
+        let offline = clients::start_offline(state, code.sid.expose(), &code.client, grant);
         // At capacity, or a row must be loaded first: the code stays valid for the retry.
         let CommandOutcome::Started { session: started, .. } = offline.outcome else { return offline };
         let online = std::mem::replace(session, started);
         decision.changes.extend(offline.changes);
         // A user who signed in only for offline access keeps no browser session, as in Keycloak since 26.1.
-        let first = find(state, &code.sid, &code.hash)
+        let first = find(state, code.sid.expose(), &code.hash)
             .filter(|code| code.issued == online.started && online.last_use == online.started);
         decision.changes.extend(first.map(|code| Change::End { sid: code.sid, kind: SessionKind::Online }));
     }

@@ -70,7 +70,7 @@ pub(crate) fn approve(state: &State, sign_in: &SignIn, user_code: &HandleHash) -
     else {
         return Decision::only(CommandOutcome::Decided(false));
     };
-    let sid = session.sid.clone();
+    let sid = session.sid.expose().to_owned();
     let user = session.user.clone();
     let scope = held.scope.clone();
     let yes = DeviceDecision::Approve { sid, user, scope, notes: SessionNotes::new() };
@@ -114,7 +114,7 @@ pub(crate) fn poll_at(
                 DeviceDecision::Approve { sid, user, scope, notes } => {
                     let mut all = device.notes.clone();
                     all.extend(notes);
-                    PollOutcome::Approved { sid, user, scope, notes: all, now }
+                    PollOutcome::Approved { sid: sid.into(), user, scope, notes: all, now }
                 }
             };
             Decision::with(CommandOutcome::Polled(polled), put(device.spent()))
@@ -132,7 +132,7 @@ pub(crate) fn poll_offline(
 ) -> Decision {
     let polled = poll(state, slot, device_code, client);
     let CommandOutcome::Polled(PollOutcome::Approved { sid, .. }) = &polled.outcome else { return polled };
-    let mut decision = clients::start_offline(state, sid, client, grant);
+    let mut decision = clients::start_offline(state, sid.expose(), client, grant);
     // At capacity, or if a row must be loaded first, the approval is kept for the retry.
     if matches!(decision.outcome, CommandOutcome::Started { .. } | CommandOutcome::NoSession) {
         decision.changes.extend(polled.changes);

@@ -78,7 +78,7 @@ pub(crate) fn revoke(state: &State, revoke: &RevokeGrant) -> Decision {
 
 fn revoke_loaded(state: &State, revoke: &RevokeGrant) -> Result<Decision, Missing> {
     let RevokeGrant { sid, client, token } = revoke;
-    let find = |kind| match user_sessions::to_change(state, sid, kind) {
+    let find = |kind| match user_sessions::to_change(state, sid.expose(), kind) {
         Err(Missing::Gone) => Ok(None),
         found => found.map(Some),
     };

@@ -176,7 +176,7 @@ pub(crate) fn start(state: &State, start: &StartSession, kind: SessionKind) -> D
 
 fn begin(start: &StartSession, kind: SessionKind, now: UnixMs) -> UserSession {
     UserSession {
-        sid: start.sid.clone(),
+        sid: start.sid.as_str().into(),
         kind,
         realm: start.realm.clone(),
         user: start.user.clone(),

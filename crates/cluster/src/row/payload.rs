@@ -70,7 +70,7 @@ struct NotificationV1 {
 /// Encodes a session.
 pub(super) fn of_session(session: &UserSession) -> Vec<u8> {
     encode(&SessionV1 {
-        sid: session.sid.clone(),
+        sid: session.sid.expose().to_owned(),
         kind: session.kind,
         realm: session.realm.clone(),
         user: session.user.clone(),
@@ -110,7 +110,7 @@ fn of_client(client: &ClientUuid, held: &ClientSession) -> ClientV1 {
 pub(super) fn session(payload: &[u8]) -> Result<UserSession, RowError> {
     let row: SessionV1 = decode(payload)?;
     Ok(UserSession {
-        sid: row.sid,
+        sid: row.sid.into(),
         kind: row.kind,
         realm: row.realm,
         user: row.user,
@@ -146,6 +146,7 @@ fn client(row: ClientV1) -> (ClientUuid, ClientSession) {
 pub(super) fn of_notification(notification: &LogoutNotification) -> Vec<u8> {
     let LogoutNotification { id, issuer, realm, user, sid, kind, clients, ended, attempts, next_at, expires } =
         notification.clone();
+    let sid = sid.expose().to_owned();
     encode(&NotificationV1 { id, issuer, realm, user, sid, kind, clients, ended, attempts, next_at, expires })
 }
 
@@ -153,7 +154,19 @@ pub(super) fn of_notification(notification: &LogoutNotification) -> Vec<u8> {
 pub(super) fn notification(payload: &[u8]) -> Result<LogoutNotification, RowError> {
     let NotificationV1 { id, issuer, realm, user, sid, kind, clients, ended, attempts, next_at, expires } =
         decode(payload)?;
-    Ok(LogoutNotification { id, issuer, realm, user, sid, kind, clients, ended, attempts, next_at, expires })
+    Ok(LogoutNotification {
+        id,
+        issuer,
+        realm,
+        user,
+        sid: sid.into(),
+        kind,
+        clients,
+        ended,
+        attempts,
+        next_at,
+        expires,
+    })
 }
 
 fn pairs(notes: &SmallMap<String, String>) -> Vec<(String, String)> {

@@ -103,7 +103,7 @@ pub fn new_code(hash: HandleHash) -> NewCode {
 pub fn redeem(sid: &str, hash: HandleHash) -> Command {
     Command::RedeemCode(RedeemCode {
         hash,
-        sid: sid.to_owned(),
+        sid: sid.into(),
         client: shop(),
         redirect_uri: Some("https://shop.test/cb".into()),
         verifier: Some(VERIFIER),

@@ -61,13 +61,25 @@ async fn every_node_serves_and_a_stopped_node_rejoins() {
     let mut lab = three().await;
     let mut sids = Vec::new();
     for index in 0..3 {
-        sids.push(sign_in(lab.cluster(index), &format!("user-{index}").as_str().into(), None).await.sid);
+        sids.push(
+            sign_in(lab.cluster(index), &format!("user-{index}").as_str().into(), None)
+                .await
+                .sid
+                .expose()
+                .to_owned(),
+        );
     }
 
     for index in 0..3 {
         lab.stop(index).await;
         let other = (index + 1) % 3;
-        sids.push(sign_in(lab.cluster(other), &format!("meanwhile-{index}").as_str().into(), None).await.sid);
+        sids.push(
+            sign_in(lab.cluster(other), &format!("meanwhile-{index}").as_str().into(), None)
+                .await
+                .sid
+                .expose()
+                .to_owned(),
+        );
         lab.start(index).await.unwrap();
         lab.ready(index).await;
     }
@@ -81,7 +93,7 @@ async fn every_node_serves_and_a_stopped_node_rejoins() {
 #[tokio::test(flavor = "multi_thread")]
 async fn all_nodes_come_back_from_a_full_stop_without_the_database() {
     let mut lab = three().await;
-    let sid = sign_in(lab.cluster(0), &"alice".into(), None).await.sid;
+    let sid = sign_in(lab.cluster(0), &"alice".into(), None).await.sid.expose().to_owned();
     for index in 0..3 {
         lab.stop(index).await;
     }
@@ -98,7 +110,7 @@ async fn all_nodes_come_back_from_a_full_stop_without_the_database() {
 #[tokio::test(flavor = "multi_thread")]
 async fn node_with_a_new_disk_replaces_itself_under_a_new_id() {
     let mut lab = three().await;
-    let sid = sign_in(lab.cluster(0), &"alice".into(), None).await.sid;
+    let sid = sign_in(lab.cluster(0), &"alice".into(), None).await.sid.expose().to_owned();
     let before = lab.status(0).await.nodes;
     lab.stop(2).await;
     lab.wipe(2);
@@ -308,7 +320,7 @@ async fn reform_starts_a_new_epoch_after_all_disks_are_lost() {
 #[tokio::test(flavor = "multi_thread")]
 async fn one_survivor_begins_a_new_epoch_that_fences_the_others() {
     let mut lab = three().await;
-    let sid = sign_in(lab.cluster(0), &"alice".into(), None).await.sid;
+    let sid = sign_in(lab.cluster(0), &"alice".into(), None).await.sid.expose().to_owned();
     // The other two nodes alone are a quorum for that write. A linearizable read waits until this one has it too.
     assert!(lab.cluster(0).view().await.unwrap().session(&sid, SessionKind::Online).is_some());
     for index in 0..3 {
@@ -355,10 +367,12 @@ async fn sole_voter_serves_nothing_before_applying_its_log() {
     let mut lab = Lab::new(1);
     lab.start_all(&[0]).await;
     let cluster = lab.cluster(0).clone();
-    let ended = sign_in(&cluster, &"carol".into(), None).await.sid;
+    let ended = sign_in(&cluster, &"carol".into(), None).await.sid.expose().to_owned();
     let users = (0..1_000).map(|number| keyraft_model::UserId::from(format!("user-{number}")));
     let users: Vec<_> = users.collect();
-    let sids = join_all(users.iter().map(async |user| sign_in(&cluster, user, None).await.sid)).await;
+    let sids =
+        join_all(users.iter().map(async |user| sign_in(&cluster, user, None).await.sid.expose().to_owned()))
+            .await;
     let end = Command::EndSession { sid: ended.clone(), kind: SessionKind::Online };
     cluster.write(end).await.unwrap();
     drop(cluster);
@@ -391,14 +405,14 @@ async fn first_response_after_a_recovery_belongs_to_the_new_epoch() {
     lab.start(0).await.unwrap();
 
     // Another node may have redeemed it in the last epoch.
-    let redeemed = with_quorum(|| lab.cluster(0).write(common::redeem(&session.sid, CODE))).await;
+    let redeemed = with_quorum(|| lab.cluster(0).write(common::redeem(session.sid.expose(), CODE))).await;
     assert!(
         matches!(&redeemed, CommandOutcome::Redeemed(what) if matches!(**what, RedemptionOutcome::Unknown)),
         "{redeemed:?}"
     );
     let view = view(lab.cluster(0)).await;
     assert_eq!(view.epoch(), 2);
-    assert!(view.session(&session.sid, SessionKind::Online).is_some(), "she stays signed in");
+    assert!(view.session(session.sid.expose(), SessionKind::Online).is_some(), "she stays signed in");
     sign_in(lab.cluster(0), &bob, None).await;
 }
 

@@ -25,7 +25,7 @@ async fn write_on_one_node_is_visible_on_all() {
         for reader in 1..=3 {
             let view = view(nodes.node(reader)).await;
             assert!(
-                view.session(&session.sid, SessionKind::Online).is_some(),
+                view.session(session.sid.expose(), SessionKind::Online).is_some(),
                 "told at {teller}, read at {reader}"
             );
         }
@@ -42,8 +42,8 @@ async fn the_leader_dies_and_a_code_is_still_redeemed_once() {
     // A client without a response retries, and could not distinguish its own redemption from another's.
     nodes.leader().await;
     let others = nodes.running();
-    let first = write_with_retries(nodes.node(others[0]), redeem(&session.sid, CODE)).await;
-    let second = write_with_retries(nodes.node(others[1]), redeem(&session.sid, CODE)).await;
+    let first = write_with_retries(nodes.node(others[0]), redeem(session.sid.expose(), CODE)).await;
+    let second = write_with_retries(nodes.node(others[1]), redeem(session.sid.expose(), CODE)).await;
 
     assert!(
         matches!(&first, CommandOutcome::Redeemed(one) if matches!(**one, RedemptionOutcome::Redeemed { .. })),
@@ -56,7 +56,7 @@ async fn the_leader_dies_and_a_code_is_still_redeemed_once() {
 
     nodes.resume(leader).await;
     let view = view(nodes.node(leader)).await;
-    let session = view.session(&session.sid, SessionKind::Online);
+    let session = view.session(session.sid.expose(), SessionKind::Online);
     assert!(session.is_none_or(|session| session.clients.is_empty()), "reuse ended the client session");
 }
 
@@ -137,7 +137,7 @@ async fn lagging_node_catches_up_from_a_snapshot() {
     nodes.resume(away).await;
     let view = view(nodes.node(away)).await;
 
-    assert!(view.session(&last.unwrap().sid, SessionKind::Online).is_some());
+    assert!(view.session(last.unwrap().sid.expose(), SessionKind::Online).is_some());
     assert!(nodes.node(away).metrics().snapshot > applied + 100, "it came as a snapshot");
 }
 
@@ -161,7 +161,7 @@ async fn rolling_master_key_rotation_keeps_all_sessions() {
     }
 
     let view = view(nodes.node(2)).await;
-    assert!(view.session(&session.sid, SessionKind::Online).is_some());
+    assert!(view.session(session.sid.expose(), SessionKind::Online).is_some());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]

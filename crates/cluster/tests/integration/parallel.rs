@@ -37,7 +37,7 @@ async fn concurrent_redemptions_of_one_code_succeed_once() {
     let outcomes = at_once(64, |_| {
         let cluster = cluster.clone();
         let sid = session.sid.clone();
-        async move { cluster.write(redeem(&sid, CODE)).await.unwrap() }
+        async move { cluster.write(redeem(sid.expose(), CODE)).await.unwrap() }
     })
     .await;
 
@@ -48,7 +48,7 @@ async fn concurrent_redemptions_of_one_code_succeed_once() {
     assert_eq!(outcomes.iter().filter(|outcome| redeemed(outcome)).count(), 1);
     let view = cluster.view().await.unwrap();
     assert!(
-        view.session(&session.sid, SessionKind::Online).unwrap().clients.is_empty(),
+        view.session(session.sid.expose(), SessionKind::Online).unwrap().clients.is_empty(),
         "its reuse ended what it made"
     );
 }
@@ -154,7 +154,7 @@ async fn nothing_succeeds_after_a_logout_was_answered() {
         let sid = session.sid.clone();
         async move {
             let is_alive =
-                async || cluster.view().await.unwrap().session(&sid, SessionKind::Online).is_some();
+                async || cluster.view().await.unwrap().session(sid.expose(), SessionKind::Online).is_some();
             while is_alive().await {
                 tokio::task::yield_now().await;
             }
@@ -172,10 +172,10 @@ async fn nothing_succeeds_after_a_logout_was_answered() {
     });
     let end = async {
         cluster
-            .write(Command::EndSession { sid: session.sid.clone(), kind: SessionKind::Online })
+            .write(Command::EndSession { sid: session.sid.expose().to_owned(), kind: SessionKind::Online })
             .await
             .unwrap();
-        cluster.view().await.unwrap().session(&session.sid, SessionKind::Online)
+        cluster.view().await.unwrap().session(session.sid.expose(), SessionKind::Online)
     };
 
     let (late, seen) = tokio::join!(uses, end);

@@ -47,7 +47,7 @@ async fn sign_in_until_asked(cluster: &Cluster, volume: &FullVolume) -> Vec<Stri
     let mut sids = Vec::new();
     while volume.requests.load(Ordering::SeqCst) == 0 {
         assert!(sids.len() < 10_000, "no snapshot asked for room");
-        sids.push(sign_in(cluster, &alice(), None).await.sid);
+        sids.push(sign_in(cluster, &alice(), None).await.sid.expose().to_owned());
     }
     sids
 }
@@ -70,7 +70,7 @@ async fn failed_snapshot_is_retried_and_loses_no_session() {
         if volume.requests.load(Ordering::SeqCst) > 2 { Ok(()) } else { Err(not_yet("there was no retry")) }
     };
     eventually(is_retried).await.unwrap();
-    sids.push(sign_in(&cluster, &alice(), None).await.sid);
+    sids.push(sign_in(&cluster, &alice(), None).await.sid.expose().to_owned());
     assert!(cluster.is_running());
     assert_eq!(cluster.metrics().snapshot, 0);
 

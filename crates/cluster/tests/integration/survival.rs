@@ -29,7 +29,7 @@ async fn child() {
             .await
             .unwrap();
     let session = sign_in(&cluster, &alice(), Some(CODE)).await;
-    let redeemed = cluster.write(redeem(&session.sid, CODE)).await.unwrap();
+    let redeemed = cluster.write(redeem(session.sid.expose(), CODE)).await.unwrap();
     assert!(
         matches!(redeemed, CommandOutcome::Redeemed(r) if matches!(*r, RedemptionOutcome::Redeemed { .. }))
     );
@@ -41,14 +41,14 @@ async fn child() {
     sign_in(&cluster, &"bob".into(), None).await;
     let bobs = FenceScope::User(lab(), "bob".into());
     cluster.write(Command::EndBefore { scope: bobs, kinds: vec![SessionKind::Online] }).await.unwrap();
-    say(&session.sid);
+    say(session.sid.expose());
     while cluster.metrics().snapshot == 0 {
         sign_in(&cluster, &"carol".into(), None).await;
     }
     for number in 0.. {
         let start = common::start(&format!("user-{number}").as_str().into(), None);
         match cluster.write(Command::StartSession(start)).await {
-            Ok(CommandOutcome::Started { session, .. }) => say(&session.sid),
+            Ok(CommandOutcome::Started { session, .. }) => say(session.sid.expose()),
             Ok(other) => panic!("{other:?}"),
             Err(Error::Stopped) => break,
             Err(_) => {}
@@ -225,8 +225,8 @@ async fn torn_tail_is_truncated_and_earlier_entries_are_kept() {
         let cluster = folder.open().await;
 
         let view = cluster.view().await.unwrap();
-        assert!(view.session(&kept.sid, SessionKind::Online).is_some(), "cut at {length}");
-        assert!(view.session(&torn.sid, SessionKind::Online).is_none(), "cut at {length}");
+        assert!(view.session(kept.sid.expose(), SessionKind::Online).is_some(), "cut at {length}");
+        assert!(view.session(torn.sid.expose(), SessionKind::Online).is_none(), "cut at {length}");
         cluster.shutdown().await.unwrap();
     }
 }

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use keyraft_cluster::session::InternalSid;
 use keyraft_core::{Core, Error, RealmView, auth::admission::AdmissionPath};
 pub(super) use keyraft_management::console_lockout::CONSOLE_CLIENT as CLIENT;
 use keyraft_model::{
@@ -30,7 +31,8 @@ pub(super) const fn cookie(name: &'static str) -> Cookie {
 /// The contents of the session cookie.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Ticket {
-    pub(super) sid: String,
+    #[serde(serialize_with = "InternalSid::write")]
+    pub(super) sid: InternalSid,
     /// The time at which the authorization code was redeemed.
     pub(super) issued: UnixMs,
     /// The time at which the user had last presented a credential then; `None` for an impersonated session.

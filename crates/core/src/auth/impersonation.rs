@@ -3,7 +3,7 @@
 use keyraft_cluster::{
     command::StartSession,
     handle,
-    session::{SessionKind, UserSession},
+    session::{InternalSid, SessionKind, UserSession},
 };
 use keyraft_model::{Event, EventType, OperationType, UnixMs};
 use keyraft_realm::{
@@ -16,6 +16,7 @@ use crate::{
     auth::{
         admission::{AdmissionEvidence, AdmissionPath, AdmissionRefusal},
         eligibility::Ineligible,
+        migrated::public_sid,
         sessions::{self, SessionStart},
         sources,
     },
@@ -36,7 +37,7 @@ impl Core {
         realm: &RealmView,
         user: &UserRecord,
         principal: &Principal,
-        current_sid: Option<&str>,
+        current_sid: Option<&InternalSid>,
     ) -> Result<(Box<UserSession>, UnixMs), Error> {
         actor.require(realm, Permission::Impersonate, AdminResource::UserRecord(user))?;
         // The session has a second factor if the administrator cannot have signed in without one.
@@ -60,7 +61,7 @@ impl Core {
             return Err(Error::Denied("the impersonator is not the caller"));
         }
         if let Some(sid) = current_sid
-            && self.sessions.find(realm, sid, SessionKind::Online).await?.is_some()
+            && self.sessions.find_internal(realm, sid, SessionKind::Online).await?.is_some()
         {
             self.end_for(actor, realm, sid, SessionKind::Online).await?;
         }
@@ -86,10 +87,10 @@ impl Core {
         ];
         self.events.emit(&Event {
             time: now,
-            kind: EventType::Impersonate.to_string(),
+            kind: EventType::Impersonate.into(),
             realm_id: realm.id.clone(),
             user_id: Some(user.user.id.to_string()),
-            session_id: Some(session.sid.clone()),
+            session_id: Some(public_sid(&session).to_string()),
             ip_address: Some(actor.request().ip.clone()),
             details: details.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
             ..Event::default()

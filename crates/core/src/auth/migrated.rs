@@ -1,8 +1,8 @@
 //! Serves the sessions that were moved from Keycloak, and reads what Keycloak gave their browsers and clients.
 //!
-//! A migrated session has two ids. `UserSession::sid` is the internal one, for commands, rows and sealed cookies.
-//! Applications know Keycloak's: every lookup of `Sessions` accepts it, and [`public_sid`] returns it. In a realm that
-//! no migration wrote, nothing here has an effect.
+//! A migrated session has two ids. `UserSession::sid` is an `InternalSid`, for commands, rows and sealed cookies.
+//! Applications know Keycloak's, a [`PublicSid`]: `Sessions::find` accepts it, and [`public_sid`] returns it. In a realm
+//! that no migration wrote, nothing here has an effect.
 
 mod chains;
 mod ids;
@@ -16,7 +16,7 @@ pub(super) use self::{
 };
 pub use self::{
     chains::{chain, unnamed_chain},
-    ids::{SID_NOTE, internal_sid, is_keycloak_sid, public_sid},
+    ids::{PublicSid, SID_NOTE, internal_sid, is_keycloak_sid, public_sid},
     lookup::NamedSession,
     open_login::OpenLogin,
     tokens::{

@@ -16,7 +16,7 @@ use keyraft_cluster::{
         RedemptionOutcome, RevokeGrant, RotateRefresh, RotationOutcome, SessionStep, SignIn, StartSession,
         Touch,
     },
-    session::{SessionKind, SessionTimeouts, UserSession},
+    session::{InternalSid, SessionKind, SessionTimeouts, UserSession},
 };
 use keyraft_model::{Client, ClientUuid, DurationMs, RealmId, UnixMs};
 use keyraft_realm::limits;
@@ -198,7 +198,7 @@ impl Sessions {
         }
 
         let touch = Touch {
-            sid: session.sid.clone(),
+            sid: session.sid.expose().to_owned(),
             kind: session.kind,
             client: client.map(|client| client.id.clone()),
             limits: limits::of_session(&realm.settings, session.kind, session.remember_me),
@@ -220,7 +220,7 @@ impl Sessions {
     /// Sets a note on a user session if that still exists.
     pub async fn note(&self, session: &UserSession, name: String, value: String) -> Result<(), Error> {
         let notes = vec![(name, Some(value))];
-        self.write(Command::SetNotes { sid: session.sid.clone(), kind: session.kind, notes })
+        self.write(Command::SetNotes { sid: session.sid.expose().to_owned(), kind: session.kind, notes })
             .await
             .map(|_| ())
     }
@@ -237,9 +237,13 @@ impl Sessions {
     pub async fn await_contemporaries(&self, session: &UserSession) -> Result<(), Error> {
         // The log's clock never goes back, so they all precede a later entry.
         tokio::time::sleep(std::time::Duration::from_millis(2)).await;
-        self.write(Command::SetNotes { sid: session.sid.clone(), kind: session.kind, notes: Vec::new() })
-            .await
-            .map(drop)
+        self.write(Command::SetNotes {
+            sid: session.sid.expose().to_owned(),
+            kind: session.kind,
+            notes: Vec::new(),
+        })
+        .await
+        .map(drop)
     }
 
     /// Consumes a single-use value. Returns `true` if this is its first use.
@@ -324,12 +328,12 @@ impl Sessions {
     /// As [`Sessions::start`].
     pub async fn start_offline(
         &self,
-        sid: &str,
+        sid: &InternalSid,
         client: &ClientUuid,
         grant: OfflineGrant,
     ) -> Result<SessionStart, Error> {
         let OfflineGrant { session_limits, client_limits, scope } = grant;
-        let sid = sid.to_owned();
+        let sid = sid.expose().to_owned();
         let client = client.clone();
         started(
             self.write(Command::StartOffline { sid, client, session_limits, client_limits, scope }).await?,

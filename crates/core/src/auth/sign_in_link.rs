@@ -8,7 +8,7 @@ use std::sync::Arc;
 use keyraft_cluster::{
     command::{NewClientSession, OnceKey, OnceKind, StartSession},
     handle,
-    session::{SessionKind, SessionNotes, UserSession},
+    session::{InternalSid, SessionKind, SessionNotes, UserSession},
 };
 use keyraft_crypto::{digest, encoding, random, seal::DataKeys};
 use keyraft_model::{
@@ -25,6 +25,7 @@ use super::{
 };
 use crate::{
     ClientView, Core, Error, RealmView,
+    auth::migrated::public_sid,
     identity::{actor::RequestInfo, audit::AuditSettings},
 };
 
@@ -179,11 +180,11 @@ impl Core {
         let details = [("auth_method", NAME), ("username", user.user.username.as_str())];
         self.events.emit(&Event {
             time: now,
-            kind: EventType::Login.to_string(),
+            kind: EventType::Login.into(),
             realm_id: realm.id.clone(),
             client_id: Some(console.client.client_id.clone()),
             user_id: Some(link.user.to_string()),
-            session_id: Some(session.sid.clone()),
+            session_id: Some(public_sid(&session).to_string()),
             ip_address: Some(ip),
             details: details.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
             ..Event::default()
@@ -192,7 +193,7 @@ impl Core {
     }
 
     /// Ends a session that a link started. It has no other client to notify.
-    pub async fn end_link_session(&self, sid: &str) -> Result<(), Error> {
+    pub async fn end_link_session(&self, sid: &InternalSid) -> Result<(), Error> {
         self.sessions.end(sid, SessionKind::Online).await.map(drop)
     }
 }

@@ -6,7 +6,7 @@ mod inbound;
 mod outbound;
 mod saml;
 
-use keyraft_cluster::session::{SessionKind, UserSession};
+use keyraft_cluster::session::{InternalSid, SessionKind, UserSession};
 use keyraft_crypto::seal::DataKeys;
 use keyraft_federation::{
     identity::{BrokeredIdentity, Tokens},
@@ -123,12 +123,12 @@ impl Core {
         realm: &RealmView,
         keys: &[BrokerSessionKey],
         kinds: &[SessionKind],
-    ) -> Result<Vec<(String, SessionKind)>, Error> {
+    ) -> Result<Vec<(InternalSid, SessionKind)>, Error> {
         let mut active = Vec::new();
         for key in keys {
             for kind in kinds {
                 if self.sessions.find(realm, &key.sid, *kind).await?.is_some() {
-                    active.push((key.sid.clone(), *kind));
+                    active.push((key.sid.as_str().into(), *kind));
                 }
             }
         }
@@ -144,7 +144,7 @@ pub(crate) async fn prune(core: Core) -> Result<(), Error> {
         for key in broker_sessions::due(&core.store, now).await? {
             let mut expires = None;
             for kind in BOTH_KINDS {
-                let session = core.sessions.get(&key.sid, kind).await?;
+                let session = core.sessions.get(&key.sid.as_str().into(), kind).await?;
                 expires = expires.max(session.map(|session| session.expires));
             }
             checked.push((key, expires.map(|expires| next_check(now, expires))));
@@ -176,7 +176,7 @@ pub fn next_check(now: UnixMs, expires: UnixMs) -> UnixMs {
 pub fn key_of(session: &UserSession, alias: &str) -> BrokerSessionKey {
     let realm = session.realm.clone();
     let user = session.user.clone();
-    BrokerSessionKey { realm, user, sid: session.sid.clone(), alias: alias.to_owned() }
+    BrokerSessionKey { realm, user, sid: session.sid.expose().to_owned(), alias: alias.to_owned() }
 }
 
 /// Encrypts a provider's ID token for one row.

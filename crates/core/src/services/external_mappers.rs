@@ -177,7 +177,7 @@ impl<'a> ExternalCalls<'a> {
 /// Returns a session that is never stored, for a token or assertion that belongs to no login.
 pub fn transient_session(realm: &RealmView, user: &UserRecord, now: UnixMs) -> UserSession {
     UserSession {
-        sid: handle::new_sid(&realm.id, &user.user.id),
+        sid: handle::new_sid(&realm.id, &user.user.id).into(),
         kind: SessionKind::Online,
         realm: realm.id.clone(),
         user: user.user.id.clone(),

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::session::{SessionKind, UserSession};
+use keyraft_cluster::session::{InternalSid, SessionKind, UserSession};
 use keyraft_core::{Core, Error, auth::migrated::public_sid};
 use keyraft_model::{
     ClientUuid, Event, EventType, HasSettings as _, RealmId, UnixMs, UserId, setting::flow_config,
@@ -98,7 +98,11 @@ impl LimitedLogin<'_> {
     }
 
     /// The sessions to end now that the session `sid` has started.
-    pub async fn displaced(&self, core: &Core, sid: &str) -> Result<Vec<(String, SessionKind)>, Error> {
+    pub async fn displaced(
+        &self,
+        core: &Core,
+        sid: &InternalSid,
+    ) -> Result<Vec<(InternalSid, SessionKind)>, Error> {
         let mut others = self.other_sessions(core, true, Some(sid)).await?;
         let mut displaced = Vec::new();
         for limits in self.limits.iter().filter(|limits| limits.ends_oldest) {
@@ -112,11 +116,11 @@ impl LimitedLogin<'_> {
     /// The `LOGOUT` event of a displaced session.
     pub fn logout_event(&self, session: &UserSession, client_id: &str, ip_address: String) -> Event {
         Event {
-            kind: EventType::Logout.to_string(),
+            kind: EventType::Logout.into(),
             realm_id: self.realm.clone(),
             client_id: Some(client_id.to_owned()),
             user_id: Some(self.user.to_string()),
-            session_id: Some(public_sid(session).to_owned()),
+            session_id: Some(public_sid(session).to_string()),
             ip_address: Some(ip_address),
             ..Event::default()
         }
@@ -127,21 +131,21 @@ impl LimitedLogin<'_> {
         &self,
         core: &Core,
         ends_oldest: bool,
-        own: Option<&str>,
+        own: Option<&InternalSid>,
     ) -> Result<Vec<Arc<UserSession>>, Error> {
         if !self.limits.iter().any(|limits| limits.ends_oldest == ends_oldest) {
             return Ok(Vec::new());
         }
         let mut sessions = core.sessions.of_user(self.realm, self.user, &[SessionKind::Online]).await?;
-        sessions.retain(|session| Some(session.sid.as_str()) != own);
+        sessions.retain(|session| Some(&session.sid) != own);
         sessions.sort_by_key(|session| (session.last_use, session.started));
         Ok(sessions)
     }
 
     /// The ids of the oldest sessions that must end for this login to stay within the limits.
-    fn excess(&self, limits: &SessionLimits, others: &[Arc<UserSession>]) -> Vec<String> {
+    fn excess(&self, limits: &SessionLimits, others: &[Arc<UserSession>]) -> Vec<InternalSid> {
         let has_client = |session: &UserSession| session.clients.get(self.client).is_some();
-        let oldest = |mut sids: Vec<String>, limit: Option<usize>| {
+        let oldest = |mut sids: Vec<InternalSid>, limit: Option<usize>| {
             sids.truncate(limit.map_or(0, |limit| (sids.len() + 1).saturating_sub(limit)));
             sids
         };

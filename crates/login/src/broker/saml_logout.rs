@@ -132,7 +132,7 @@ async fn accept_request(
         if let Some(ended) = Box::pin(logout.end(&mut sequence, &session, is_own)).await? {
             let mut event = logout.event(EventType::Logout, None);
             (event.user_id, event.session_id) =
-                (Some(ended.user.to_string()), Some(public_sid(&ended).to_owned()));
+                (Some(ended.user.to_string()), Some(public_sid(&ended).to_string()));
             event.details.insert("identity_provider".to_owned(), alias.clone());
             core.events.emit(&event);
         }

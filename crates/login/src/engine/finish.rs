@@ -7,7 +7,7 @@ use http::StatusCode;
 use keyraft_cluster::{
     command::{AttachClient, HandleHash, LoginTaken, SessionStep, StartSession},
     handle,
-    session::{SessionKind, UserSession},
+    session::{InternalSid, SessionKind, UserSession},
 };
 use keyraft_core::{
     Error, UserRecord,
@@ -50,10 +50,10 @@ impl AuthContext {
             return Ok(self.with_cookies(view::other_user(self, &name)));
         }
         let realm = Arc::clone(&self.browser.realm);
-        let sid = joined.as_ref().map_or_else(
-            || handle::new_sid(&realm.id, &user.user.id),
-            |identity| identity.session.sid.clone(),
-        );
+        let sid = match &joined {
+            Some(identity) => identity.session.sid.clone(),
+            None => handle::new_sid(&realm.id, &user.user.id).into(),
+        };
         let mut grant = match self.protocol().grant(&self.browser, &self.request, &finished, &sid) {
             Ok(grant) => grant,
             Err(why) => return Ok(self.abort(why).await),
@@ -64,7 +64,7 @@ impl AuthContext {
         let step = if joined.is_some() {
             self.join(&sid, &user, grant, &finished)
         } else {
-            self.start(sid, &user, grant, &finished)
+            self.start(&sid, &user, grant, &finished)
         };
         let approved = self.approve(&user, device, &step).await?;
         let has_device = approved.is_some();
@@ -100,7 +100,7 @@ impl AuthContext {
     }
 
     /// Ends the sessions that `user-session-limits` evicts in favour of the session `sid`.
-    async fn end_displaced_sessions(&self, user: &UserRecord, sid: &str) -> Result<(), Error> {
+    async fn end_displaced_sessions(&self, user: &UserRecord, sid: &InternalSid) -> Result<(), Error> {
         let login = self.limited(user);
         let displaced = login.displaced(self.core(), sid).await?;
         if displaced.is_empty() {
@@ -125,7 +125,7 @@ impl AuthContext {
             &self.auth_session.attempted
         };
         let known = [
-            ("code_id", public_sid(session).to_owned()),
+            ("code_id", public_sid(session).to_string()),
             ("consent", consent.to_owned()),
             ("username", name.clone()),
         ];
@@ -137,11 +137,11 @@ impl AuthContext {
         let details = details.chain(by_message.map(|kind| ("credential_type", kind.to_owned())));
         let details = details.chain(known).chain(remembered).map(|(name, text)| (name.to_owned(), text));
         self.core().events.emit(&Event {
-            kind: EventType::Login.to_string(),
+            kind: EventType::Login.into(),
             realm_id: self.browser.realm.id.clone(),
             client_id: Some(self.request.client_id.clone()),
             user_id: Some(user.user.id.to_string()),
-            session_id: Some(public_sid(session).to_owned()),
+            session_id: Some(public_sid(session).to_string()),
             ip_address: Some(self.browser.origin.client_ip.to_string()),
             details: details.collect(),
             ..Event::default()
@@ -161,7 +161,7 @@ impl AuthContext {
 
     fn start(
         &self,
-        sid: String,
+        sid: &InternalSid,
         user: &UserRecord,
         grant: SessionGrant,
         finished: &FinishedLogin,
@@ -181,7 +181,7 @@ impl AuthContext {
         notes.extend(second_factor::notes(&self.proofs()));
         notes.extend(self.only_factor_note());
         let start = StartSession {
-            sid,
+            sid: sid.expose().to_owned(),
             realm: realm.id.clone(),
             user: user.user.id.clone(),
             limits: sessions::new_limits(realm, SessionKind::Online, remember_me),
@@ -197,7 +197,7 @@ impl AuthContext {
 
     fn join(
         &self,
-        sid: &str,
+        sid: &InternalSid,
         user: &UserRecord,
         grant: SessionGrant,
         finished: &FinishedLogin,
@@ -212,7 +212,7 @@ impl AuthContext {
         }
         notes.extend(second_factor::notes(&self.proofs()));
         let attach = AttachClient {
-            sid: sid.to_owned(),
+            sid: sid.clone(),
             realm: self.browser.realm.id.clone(),
             user: user.user.id.clone(),
             client: grant.client,

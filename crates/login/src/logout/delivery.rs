@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures::StreamExt as _;
 use keyraft_cluster::command::{LogoutNotification, NotificationOutcome};
-use keyraft_core::{Core, Error, services::jobs::Job};
+use keyraft_core::{Core, Error, auth::migrated::PublicSid, services::jobs::Job};
 use keyraft_model::{ClientUuid, DurationMs, UnixMs};
 use tokio::task::JoinSet;
 
@@ -92,21 +92,22 @@ async fn notify_clients(
         Ok(None) => return NotificationOutcome::GivenUp,
         Err(error) => {
             tracing::warn!(%error, realm = %notification.realm, "failed to load the realm for back-channel logout; will retry");
-            return retry(notification, notification.clients.clone());
+            return retry(notification, notification.sid.expose(), notification.clients.clone());
         }
     };
-    let notification = &match round.core.public_sid_of_ended(&realm.id, &notification.sid).await {
-        Ok(sid) => LogoutNotification { sid, ..notification.clone() },
+    let sid = match round.core.public_sid_of_ended(&realm.id, &notification.sid).await {
+        Ok(sid) => sid,
         Err(error) => {
             tracing::warn!(%error, "failed to read a migrated session's id for back-channel logout; will retry");
-            return retry(notification, notification.clients.clone());
+            return retry(notification, notification.sid.expose(), notification.clients.clone());
         }
     };
+    let sid = PublicSid::from_text(&sid);
     let realm = &*realm;
     let requests = futures::stream::iter(notification.clients.clone()).map(|id| async move {
         let result = match round.core.client_by_id(realm, &id).await {
             Ok(Some(client)) => {
-                let request = round.protocols.of(&client.client).notify_logout(realm, &client, notification, now);
+                let request = round.protocols.of(&client.client).notify_logout(realm, &client, notification, sid, now);
                 let sent = round.lanes.in_turn(&id, request).await;
                 sent.unwrap_or_else(|silent| Err(Error::Unavailable(Box::new(silent))))
             }
@@ -120,12 +121,17 @@ async fn notify_clients(
     });
     let failed: Vec<_> =
         requests.buffer_unordered(MAX_REQUESTS).filter_map(std::future::ready).collect().await;
-    if failed.is_empty() { NotificationOutcome::Delivered } else { retry(notification, failed) }
+    if failed.is_empty() { NotificationOutcome::Delivered } else { retry(notification, sid.as_str(), failed) }
 }
 
-fn retry(notification: &LogoutNotification, clients: Vec<ClientUuid>) -> NotificationOutcome {
+/// Schedules another attempt, or gives up. `logged_sid` names the session in the log.
+fn retry(
+    notification: &LogoutNotification,
+    logged_sid: &str,
+    clients: Vec<ClientUuid>,
+) -> NotificationOutcome {
     if notification.attempts >= MAX_ATTEMPTS {
-        tracing::warn!(session = %notification.sid, "giving up back-channel logout delivery");
+        tracing::warn!(session = %logged_sid, "giving up back-channel logout delivery");
         return NotificationOutcome::GivenUp;
     }
     NotificationOutcome::Retry { clients, after: pause(notification.attempts) }

@@ -15,7 +15,7 @@ impl LoginProtocol for Named {
         _: &BrowserContext,
         _: &LoginRequest,
         _: &FinishedLogin,
-        _: &str,
+        _: &InternalSid,
     ) -> Result<SessionGrant, AbortReason> {
         Err(AbortReason::NotAllowed)
     }
@@ -55,6 +55,7 @@ impl LoginProtocol for Named {
         _: &'a RealmView,
         _: &'a ClientView,
         _: &'a LogoutNotification,
+        _: PublicSid<'a>,
         _: UnixMs,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async { Ok(()) })

@@ -344,7 +344,7 @@ impl Continuation {
         let action = request.action_name().filter(|_| finished.action_status.is_some_and(|it| it != "error"));
         AuthorizationResponse::to(&issuer, &self.redirect_uri, self.mode())
             .with("state", self.state.as_deref())
-            .with("session_state", has_session_state.then_some(public_sid(granted.session)))
+            .with("session_state", has_session_state.then_some(public_sid(granted.session).as_str()))
             .with_issuer(&issuer, Some(client))
             .with("kc_action", action)
             .with("kc_action_status", finished.action_status)

@@ -48,6 +48,7 @@ fn show(req: &RealmRequest, response: &Fields) -> Response {
 
 fn is_code(text: &str) -> bool {
     text.len() <= MAX_CODE
-        && Code::parse(text).is_some_and(|code| keyraft_cluster::handle::slot_of_sid(code.sid).is_some())
+        && Code::parse(text)
+            .is_some_and(|code| keyraft_cluster::handle::slot_of_sid(code.sid.expose()).is_some())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte))
 }

@@ -7,9 +7,12 @@ use futures::{FutureExt as _, future::BoxFuture};
 use http::StatusCode;
 use keyraft_cluster::{
     command::{LogoutNotification, NewClientSession, NewCode},
-    session::{ClientSession, SessionKind, SessionNotes},
+    session::{ClientSession, InternalSid, SessionKind, SessionNotes},
 };
-use keyraft_core::{ClientView, Core, Error, RealmView, auth::migrated::OpenLogin};
+use keyraft_core::{
+    ClientView, Core, Error, RealmView,
+    auth::migrated::{OpenLogin, PublicSid},
+};
 use keyraft_login::{
     logout::FrontChannel,
     protocol::{
@@ -65,7 +68,7 @@ impl LoginProtocol for OpenIdConnect {
         browser: &BrowserContext,
         request: &LoginRequest,
         finished: &FinishedLogin,
-        sid: &str,
+        sid: &InternalSid,
     ) -> Result<SessionGrant, AbortReason> {
         // An unreadable continuation is rejected like any other invalid request.
         let continuation = Continuation::from_bytes(&request.continuation).ok_or(AbortReason::NotAllowed)?;
@@ -251,16 +254,17 @@ impl LoginProtocol for OpenIdConnect {
         realm: &'a RealmView,
         client: &'a ClientView,
         notification: &'a LogoutNotification,
+        sid: PublicSid<'a>,
         now: UnixMs,
     ) -> BoxFuture<'a, Result<(), Error>> {
-        backchannel::post_logout_token(&self.core, realm, client, notification, now).boxed()
+        backchannel::post_logout_token(&self.core, realm, client, notification, sid, now).boxed()
     }
 
     fn front_channel(
         &self,
         req: &RealmRequest,
         client: &Client,
-        sid: &str,
+        sid: PublicSid<'_>,
         _: &ClientSession,
     ) -> Option<FrontChannel> {
         logout::frame(&req.issuer, client, sid).map(FrontChannel::Frame)
@@ -301,7 +305,7 @@ impl LoginProtocol for OpenIdConnect {
 impl OpenIdConnect {
     /// Creates the protocol.
     pub fn new(core: Core) -> Self {
-        Self { core, plans: Plans::default(), encryption_keys: EncryptionKeys::default() }
+        Self { encryption_keys: EncryptionKeys::new(&core), plans: Plans::default(), core }
     }
 
     /// Issues the front-channel tokens, which accompany or replace the code.

@@ -59,7 +59,7 @@ pub(crate) async fn get(
         Err(error) => return pages::failure(&req, &query, &error),
     };
     if let Some(error) = error {
-        event.kind = EventType::ClientInitiatedAccountLinkingError.to_string();
+        event.kind = EventType::ClientInitiatedAccountLinkingError.into();
         event.error = Some(error.to_string());
     }
     oidc.core.events.emit(&event);
@@ -97,7 +97,7 @@ async fn check(
         return Ok(Outcome::Return(EventError::NotLoggedIn));
     };
     (event.user_id, event.session_id) =
-        (Some(session.user.to_string()), Some(public_sid(session).to_owned()));
+        (Some(session.user.to_string()), Some(public_sid(session).to_string()));
     event.details.insert("username".to_owned(), user.user.username.clone());
     let held = session.clients.get(&client.client.id);
     let Some(held) = held.filter(|_| is_hash(hash, nonce, session, &client.client, alias)) else {

@@ -2,6 +2,7 @@
 //!
 //! Each is sealed for one realm, client and origin, and holds no token.
 
+use keyraft_cluster::session::InternalSid;
 use keyraft_core::Core;
 use keyraft_crypto::{digest, encoding, random, seal::DataKeys};
 use keyraft_model::{Client, DurationMs, UnixMs};
@@ -35,7 +36,8 @@ const fn cookie(name: &'static str) -> Cookie {
 /// The reference to a client session.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Ticket {
-    pub(super) sid: String,
+    #[serde(serialize_with = "InternalSid::write")]
+    pub(super) sid: InternalSid,
     /// The time at which the authorization code was redeemed.
     pub(super) issued: UnixMs,
 }

@@ -101,7 +101,7 @@ impl Visit<'_> {
             return Ok(stated);
         };
         let PresentedCode::Fresh { notes, .. } =
-            self.oidc.core.sessions.presented(code.sid, &code.hash()).await?
+            self.oidc.core.sessions.presented(&code.sid, &code.hash()).await?
         else {
             return Ok(stated);
         };

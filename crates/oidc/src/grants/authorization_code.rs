@@ -75,7 +75,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     let is_malformed = verifier.is_some_and(|verifier| !pkce::is_well_formed(verifier));
     let command = RedeemCode {
         hash: code.hash(),
-        sid: code.sid.to_owned(),
+        sid: code.sid.clone(),
         client: cx.client.client.id.clone(),
         redirect_uri: cx.params.standard("redirect_uri").map(|uri| escape_query(uri).into_owned()),
         // A malformed verifier matches nothing, and invalidates the code like any other wrong one.

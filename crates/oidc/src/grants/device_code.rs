@@ -124,7 +124,7 @@ async fn evaluate(cx: &GrantContext<'_>, polled: PollOutcome) -> Result<Approval
         PollOutcome::SlowDown => return Err(GrantError::DeviceTooFast),
         PollOutcome::Denied => return Err(GrantError::DeviceDenied),
     };
-    let session = cx.oidc.core.sessions.find(&cx.req.realm, &sid, SessionKind::Online).await?;
+    let session = cx.oidc.core.sessions.find_internal(&cx.req.realm, &sid, SessionKind::Online).await?;
     let session = session.filter(|session| session.user == user).ok_or(GrantError::NoSession)?;
     let nonce = notes.get(notes::NONCE).cloned();
     let approved = session.clients.get(&cx.client.client.id).ok_or(GrantError::NoSession)?.last_use;

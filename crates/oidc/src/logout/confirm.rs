@@ -3,6 +3,7 @@
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
+use keyraft_cluster::session::InternalSid;
 use keyraft_crypto::random;
 use keyraft_login::pages::{SignOutPage, signed_out};
 use keyraft_model::{DurationMs, UnixMs};
@@ -22,7 +23,8 @@ const DEFAULT_CLIENT: &str = "account";
 /// The logout that awaits confirmation. It is sealed into the form and bound to the session that it would end.
 #[derive(Debug, Serialize, Deserialize)]
 struct PendingLogout {
-    sid: Option<String>,
+    #[serde(serialize_with = "InternalSid::write_optional")]
+    sid: Option<InternalSid>,
     client_id: Option<String>,
     next: Option<String>,
     state: Option<String>,
@@ -105,7 +107,7 @@ async fn handle_form(
     let initiating_idp = query.filled("initiating_idp").map(str::to_owned);
     let request =
         LogoutRequest { client, next: pending.next, state: pending.state, hint: None, initiating_idp };
-    cx.end(&request, sid).await
+    cx.end(&request, None).await
 }
 
 /// Handles a `GET` of the confirmation URL: does nothing, and responds as Keycloak does.

@@ -2,7 +2,7 @@
 
 use axum::response::{IntoResponse, Response};
 use keyraft_cluster::session::{SessionKind, UserSession};
-use keyraft_core::auth::migrated::public_sid;
+use keyraft_core::auth::migrated::{PublicSid, public_sid};
 use keyraft_login::{
     identity,
     logout::{Logout, LogoutInitiator, Sequence},
@@ -18,11 +18,11 @@ use crate::{
 };
 
 impl LogoutContext<'_> {
-    /// Ends the session with this id, if it is active, and responds. The browser's own is named by its internal id.
+    /// Ends the browser's session, or without one the session that the ID token hint names, and responds.
     pub(super) async fn end(
         mut self,
         request: &LogoutRequest,
-        sid: Option<String>,
+        hinted_sid: Option<&str>,
     ) -> Result<Response, LogoutError> {
         let logout = Logout { login: &self.oidc.login, req: self.req, query: self.query };
         let next = request.next.as_ref().map(|uri| {
@@ -37,11 +37,13 @@ impl LogoutContext<'_> {
             next,
             initiating_idp: request.initiating_idp.clone().filter(|_| allows_initiating_idp),
         });
-        let session = match &sid {
-            Some(sid) => self.oidc.core.sessions.find(&self.req.realm, sid, SessionKind::Online).await?,
-            None => None,
+        let sessions = &self.oidc.core.sessions;
+        let session = match (&self.session, hinted_sid) {
+            (Some(own), _) => sessions.find_internal(&self.req.realm, &own.sid, SessionKind::Online).await?,
+            (None, Some(sid)) => sessions.find(&self.req.realm, sid, SessionKind::Online).await?,
+            (None, None) => None,
         };
-        let is_own = self.session.as_ref().is_some_and(|session| Some(&session.sid) == sid.as_ref());
+        let is_own = self.session.is_some();
         let ended = match &session {
             Some(session) => Box::pin(logout.end(&mut sequence, session, is_own)).await?,
             None => None,
@@ -66,7 +68,7 @@ impl LogoutContext<'_> {
         if let Some(session) = ended {
             let mut event = event(self.req, EventType::Logout, client_id);
             event.user_id = Some(session.user.to_string());
-            event.session_id = Some(public_sid(session).to_owned());
+            event.session_id = Some(public_sid(session).to_string());
             event.details = details(request.next.as_deref().map(|uri| ("redirect_uri", uri)));
             self.oidc.core.events.emit(&event);
         } else if request.hint.is_some() {
@@ -78,13 +80,13 @@ impl LogoutContext<'_> {
 }
 
 /// Returns the hidden frame that notifies a client (OpenID Connect Front-Channel Logout 1.0).
-pub(crate) fn frame(issuer: &str, client: &Client, sid: &str) -> Option<ClientFrame> {
+pub(crate) fn frame(issuer: &str, client: &Client, sid: PublicSid<'_>) -> Option<ClientFrame> {
     let url = client.attribute(client_attribute::FRONTCHANNEL_LOGOUT_URL)?;
     // Anything but an http or https URL could run as script in our page.
     redirect_uri::origin(url)?;
     let names_session = client.setting(client_attribute::FRONTCHANNEL_LOGOUT_SESSION_REQUIRED);
     let fields = if names_session {
-        ResponseFields::default().with("sid", sid).with("iss", issuer)
+        ResponseFields::default().with("sid", sid.as_str()).with("iss", issuer)
     } else {
         ResponseFields::default()
     };

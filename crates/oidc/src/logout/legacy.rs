@@ -112,7 +112,7 @@ pub(super) async fn post(oidc: &Oidc, req: &RealmRequest, params: &Params) -> Re
                 for session in &ended {
                     let mut event = event(req, EventType::Logout, Some(&client.client.client_id));
                     event.user_id = Some(session.user.to_string());
-                    event.session_id = Some(public_sid(session).to_owned());
+                    event.session_id = Some(public_sid(session).to_string());
                     event.details = details([client_auth_method(&client.client)]);
                     oidc.core.events.emit(&event);
                 }
@@ -159,9 +159,9 @@ async fn end(
     };
     let realm = &*req.realm;
     let issuer = req.issuer.as_str();
-    let sid = session.sid.as_str();
+    let sid = &session.sid;
     if kind == SessionKind::Offline {
-        let both = [SessionKind::Online, kind].map(|kind| (sid.to_owned(), kind));
+        let both = [SessionKind::Online, kind].map(|kind| (sid.clone(), kind));
         let mut ended = keyraft_core::auth::logout::end_several(&oidc.core, realm, issuer, &both).await?;
         ended.retain(|session| session.kind == kind);
         return Ok(ended);

@@ -50,7 +50,7 @@ pub(crate) async fn from_upstream(State(oidc): State<Oidc>, req: RealmRequest, F
             for session in ended {
                 let mut event = event(&req, EventType::Logout, None);
                 (event.user_id, event.session_id) =
-                    (Some(session.user.to_string()), Some(public_sid(&session).to_owned()));
+                    (Some(session.user.to_string()), Some(public_sid(&session).to_string()));
                 oidc.core.events.emit(&event);
             }
             no_store((StatusCode::OK, [(header::CONTENT_TYPE, "application/json")]).into_response())

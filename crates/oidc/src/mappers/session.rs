@@ -50,7 +50,7 @@ pub(super) struct State;
 impl Rule for State {
     fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
         if let Some(sid) = token.context.sid {
-            token.claims.other.put("session_state", Claim::Text(sid.into()));
+            token.claims.other.put("session_state", Claim::Text(sid.as_str().into()));
         }
     }
 

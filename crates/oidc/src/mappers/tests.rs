@@ -1,4 +1,5 @@
 use keyraft_cluster::session::SessionNotes;
+use keyraft_core::auth::migrated::PublicSid;
 use keyraft_model::{ProtocolMapper, UnixMs};
 use keyraft_realm::authz;
 use serde_json::{Value, json};
@@ -43,7 +44,7 @@ fn tokens(mappers: Vec<ProtocolMapper>, change: impl Fn(&mut keyraft_model::Clie
         organization_access: &[],
         scopes: &scopes,
         mappers: &plan.mappers,
-        sid: Some("SID"),
+        sid: Some(PublicSid::from_text("SID")),
         session_notes: &notes,
         acr: Some("1"),
         nonce: Some("nn"),

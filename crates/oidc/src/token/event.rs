@@ -83,7 +83,7 @@ impl GrantEvents<'_> {
         let mut session_id = None;
         grants::of(self.grant).describe_error(self, client, error, &mut details);
         if let Some(code) = self.params.get("code").and_then(Code::parse).filter(|_| client.is_some()) {
-            let sid = self.oidc.core.public_sid_in_memory(code.sid);
+            let sid = self.oidc.core.public_sid_in_memory(&code.sid);
             details.insert("code_id".to_owned(), sid.clone());
             session_id = Some(sid);
         }

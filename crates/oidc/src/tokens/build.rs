@@ -169,7 +169,7 @@ impl<'a> TokenBuilder<'a> {
             iss: Some(self.context.issuer.into()),
             typ: Some(typ.into()),
             azp: Some(self.context.client.client.client_id.as_str().into()),
-            sid: self.context.sid.map(Into::into),
+            sid: self.context.sid.map(|sid| sid.as_str().into()),
             ..Claims::default()
         }
     }

@@ -1,7 +1,7 @@
 //! The inputs of a token.
 
 use keyraft_cluster::session::SessionNotes;
-use keyraft_core::{ClientView, RealmView, UserRecord};
+use keyraft_core::{ClientView, RealmView, UserRecord, auth::migrated::PublicSid};
 use keyraft_model::{Organization, UnixMs};
 use keyraft_wire::oauth::{RedirectUris, redirect_uri};
 use keyraft_wire::oidc::claim_order;
@@ -32,7 +32,7 @@ pub struct TokenContext<'a> {
     /// The mappers of client and scopes.
     pub mappers: &'a [Mapper],
     /// The session id; `None` for a token without a session.
-    pub sid: Option<&'a str>,
+    pub sid: Option<PublicSid<'a>>,
     /// Notes of the user session.
     pub session_notes: &'a SessionNotes,
     /// The level of authentication at this client.

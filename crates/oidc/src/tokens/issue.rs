@@ -369,7 +369,7 @@ pub async fn issue(
         },
         id_token,
         not_before_policy: not_before_policy(realm, client, user),
-        session_state: session.map(|session| public_sid(session).to_owned()),
+        session_state: session.map(|session| public_sid(session).to_string()),
         scope: visible,
         issued_token_type: exchange.map(|exchange| exchange.issued.as_str()),
         beside: JsonObject::new(),

@@ -5,7 +5,10 @@ use std::{collections::HashSet, sync::Arc};
 use keyraft_cluster::session::SessionNotes;
 use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
-    auth::admission::{Admitted, SecondFactor},
+    auth::{
+        admission::{Admitted, SecondFactor},
+        migrated::PublicSid,
+    },
 };
 use keyraft_model::{ClientUuid, Organization, RoleId, UnixMs};
 use keyraft_realm::authz;
@@ -52,7 +55,7 @@ pub struct RequestValues<'a> {
     /// The server's base URL for this realm.
     pub base_url: &'a str,
     /// The session, if there is one.
-    pub sid: Option<&'a str>,
+    pub sid: Option<PublicSid<'a>>,
     /// The session's notes.
     pub session_notes: &'a SessionNotes,
     /// The level of authentication at this client.

@@ -9,6 +9,7 @@ use keyraft_core::{
     ClientView, Core, Error, RealmView,
     auth::{
         logout::{BackChannel, back_channel},
+        migrated::PublicSid,
         persistent_names,
     },
     services::outbound::UrlSource,
@@ -39,10 +40,10 @@ pub(crate) async fn notify(
     realm: &RealmView,
     client: &ClientView,
     notification: &LogoutNotification,
+    sid: PublicSid<'_>,
     now: UnixMs,
 ) -> Result<(), Error> {
     let settings = &client.client;
-    let sid = notification.sid.as_str();
     let kept: Option<SessionNotes> = core.kept_name(&realm.id, sid, &settings.id).await?;
     let is_kept = kept.is_some();
     if let Some(channel) = back_channel(settings) {

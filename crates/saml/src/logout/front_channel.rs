@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use keyraft_cluster::session::ClientSession;
-use keyraft_core::{Core, Error};
+use keyraft_core::{Core, Error, auth::migrated::PublicSid};
 use keyraft_login::{
     logout::{FrontChannel, LogoutMessage},
     realm_request::RealmRequest,
@@ -52,12 +52,12 @@ pub(super) struct Reply {
 pub(crate) fn visit(
     req: &RealmRequest,
     client: &Client,
-    sid: &str,
+    sid: PublicSid<'_>,
     session: &ClientSession,
 ) -> Option<FrontChannel> {
     let binding = choose(client, login_binding(session), true).filter(|_| client.enabled)?;
     url(req, client, binding)?;
-    let visit = Visit { sid: sid.to_owned(), name_id: noted_name_id(session)?, binding };
+    let visit = Visit { sid: sid.to_string(), name_id: noted_name_id(session)?, binding };
     Some(FrontChannel::Visit(serde_json::json!(visit)))
 }
 
@@ -116,7 +116,12 @@ pub(super) fn url(req: &RealmRequest, client: &Client, binding: Binding) -> Opti
 }
 
 /// Writes the `LogoutRequest` for a client's part in the session `sid`.
-pub(super) fn logout_request(client: &Client, header: MessageHeader, sid: &str, name_id: NameId) -> Element {
+pub(super) fn logout_request(
+    client: &Client,
+    header: MessageHeader,
+    sid: PublicSid<'_>,
+    name_id: NameId,
+) -> Element {
     let session_indexes = vec![session_index(sid, &client.id)];
     LogoutRequest { header, not_on_or_after: None, name_id, session_indexes }.to_element()
 }
@@ -137,7 +142,13 @@ pub(crate) async fn send(
             let Visit { sid, name_id, binding } = Visit::deserialize(state).map_err(unreadable)?;
             let Some(url) = url(req, client, binding) else { return Ok(None) };
             let header = MessageHeader { id: id.to_owned(), ..header(req, client, binding, &url, now)? };
-            (MessageParameter::Request, binding, url, None, logout_request(client, header, &sid, name_id))
+            (
+                MessageParameter::Request,
+                binding,
+                url,
+                None,
+                logout_request(client, header, PublicSid::from_text(&sid), name_id),
+            )
         }
         LogoutMessage::Response { state, is_partial } => {
             let reply = Reply::deserialize(state).map_err(unreadable)?;

@@ -93,7 +93,9 @@ impl Selection {
             Self { sessions: Vec::new(), refusal: (all.len() > MAX_SEARCHED).then_some(TOO_MANY) };
         for listed in all {
             if has_name(&listed, client, request) {
-                selection.sessions.extend(core.sessions.find(realm, &listed.sid, SessionKind::Online).await?);
+                selection
+                    .sessions
+                    .extend(core.sessions.find_internal(realm, &listed.sid, SessionKind::Online).await?);
             }
         }
         Ok(selection)

@@ -22,7 +22,6 @@ mod resource_servers;
 mod revisions;
 mod rows;
 mod saml_providers;
-mod session_ids;
 mod settings;
 #[path = "../../../../tests/harness/skip.rs"]
 #[expect(unreachable_pub, reason = "the end-to-end harness exports this module")]

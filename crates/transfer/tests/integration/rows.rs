@@ -13,7 +13,7 @@ use keyraft_cluster::{
         StartSession,
     },
     handle,
-    session::{SessionKind, SessionNotes, SessionTimeouts, UserSession},
+    session::{InternalSid, SessionKind, SessionNotes, SessionTimeouts, UserSession},
 };
 use keyraft_core::{Core, storage::database_backing::DatabaseBacking};
 use keyraft_model::{Client, DurationMs, RealmId, UnixMs};
@@ -99,10 +99,10 @@ async fn when_capacity_allows<T>(mut ask: impl AsyncFnMut() -> Result<T, keyraft
     answer.await.expect("answers")
 }
 
-async fn redeem(core: &Core, sid: &str, number: u16) -> RedemptionOutcome {
+async fn redeem(core: &Core, sid: &InternalSid, number: u16) -> RedemptionOutcome {
     let redeem = RedeemCode {
         hash: hash(number),
-        sid: sid.into(),
+        sid: sid.clone(),
         client: "shop".into(),
         redirect_uri: None,
         verifier: None,
@@ -149,7 +149,8 @@ async fn sessions_but_not_codes_survive_the_loss_of_all_disks() {
         std::fs::remove_dir_all(home.join("cluster")).expect("the disk is lost");
 
         let core = node(&database, &home, None).await;
-        let find = async |sid: &str| core.sessions.find(&realm, sid, SessionKind::Online).await;
+        let find =
+            async |sid: &InternalSid| core.sessions.find_internal(&realm, sid, SessionKind::Online).await;
         within(Duration::from_secs(5), "the rows are asked", async || {
             find(&kept.sid).await.is_ok_and(|found| found.is_some())
         })
@@ -168,7 +169,7 @@ async fn sessions_but_not_codes_survive_the_loss_of_all_disks() {
         // Changes in the new epoch overwrite the old rows.
         core.sessions.end(&kept.sid, SessionKind::Online).await.expect("ends");
         within(Duration::from_secs(5), "the end is flushed", async || is_flushed(&core).await).await;
-        let row = sessions::find(&core.store, &kept.sid, false).await.expect("reads").expect("is");
+        let row = sessions::find(&core.store, kept.sid.expose(), false).await.expect("reads").expect("is");
         assert_eq!((row.doc, row.version.epoch > 0), (None, true));
         stop(core).await;
     }
@@ -200,7 +201,7 @@ async fn the_stored_end_of_a_session_never_moves_into_the_past() {
         ends.push(stored_end(&core, &session.sid).await);
         for client in [Some(&blog), None] {
             let view = core.sessions.view().await.expect("views");
-            let stands = view.session(&session.sid, SessionKind::Online).expect("lives");
+            let stands = view.session(session.sid.expose(), SessionKind::Online).expect("lives");
             let later = stands.last_use.plus(DurationMs(90_000));
             core.sessions.touch(&realm, &stands, client, later).await.expect("touches");
             ends.push(stored_end(&core, &session.sid).await);
@@ -221,9 +222,9 @@ async fn the_stored_end_of_a_session_never_moves_into_the_past() {
 }
 
 /// Returns the expiry in a session's row, once everything is flushed.
-async fn stored_end(core: &Core, sid: &str) -> UnixMs {
+async fn stored_end(core: &Core, sid: &InternalSid) -> UnixMs {
     within(Duration::from_secs(5), "all is flushed", async || is_flushed(core).await).await;
-    sessions::find(&core.store, sid, false).await.expect("reads").expect("has a row").expires
+    sessions::find(&core.store, sid.expose(), false).await.expect("reads").expect("has a row").expires
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -255,7 +256,7 @@ async fn sessions_work_during_a_database_outage_and_are_flushed_afterwards() {
     let (memory, stored) = both(&core).await;
     assert_eq!(memory.len(), 200);
     assert_eq!(memory, stored);
-    let row = sessions::find(&core.store, &early.sid, false).await.expect("reads").expect("is");
+    let row = sessions::find(&core.store, early.sid.expose(), false).await.expect("reads").expect("is");
     assert_eq!(row.doc, None, "the end came through");
     stop(core).await;
 }
@@ -284,14 +285,18 @@ async fn restored_older_database_is_detected_and_rewritten() {
     let core = node(&database, &home, None).await;
 
     within(Duration::from_secs(15), "the rows are as they were", async || {
-        let ended = sessions::find(&core.store, &old.sid, false).await.expect("reads");
-        let lives = sessions::find(&core.store, &new.sid, false).await.expect("reads");
+        let ended = sessions::find(&core.store, old.sid.expose(), false).await.expect("reads");
+        let lives = sessions::find(&core.store, new.sid.expose(), false).await.expect("reads");
         ended.is_some_and(|row| row.doc.is_none()) && lives.is_some_and(|row| row.doc.is_some())
     })
     .await;
     let realm = core.realm("lab").await.expect("reads").expect("is");
-    assert!(core.sessions.find(&realm, &old.sid, SessionKind::Online).await.expect("reads").is_none());
-    assert!(core.sessions.find(&realm, &new.sid, SessionKind::Online).await.expect("reads").is_some());
+    assert!(
+        core.sessions.find_internal(&realm, &old.sid, SessionKind::Online).await.expect("reads").is_none()
+    );
+    assert!(
+        core.sessions.find_internal(&realm, &new.sid, SessionKind::Online).await.expect("reads").is_some()
+    );
     stop(core).await;
 }
 
@@ -341,7 +346,7 @@ async fn session_only_in_the_database_is_unavailable_not_missing_during_an_outag
 
     server.stop();
     let began = std::time::Instant::now();
-    let found = core.sessions.find(&realm, &session.sid, SessionKind::Online).await;
+    let found = core.sessions.find_internal(&realm, &session.sid, SessionKind::Online).await;
     assert!(matches!(found, Err(keyraft_core::Error::Unavailable(_))), "{found:?}");
     assert!(began.elapsed() < Duration::from_secs(2));
     assert!(
@@ -350,7 +355,7 @@ async fn session_only_in_the_database_is_unavailable_not_missing_during_an_outag
     );
 
     server.resume();
-    let find = async || core.sessions.find(&realm, &session.sid, SessionKind::Online).await;
+    let find = async || core.sessions.find_internal(&realm, &session.sid, SessionKind::Online).await;
     within(Duration::from_secs(10), "it is found", async || find().await.is_ok_and(|found| found.is_some()))
         .await;
     stop(core).await;
@@ -382,9 +387,10 @@ async fn sessions_beyond_capacity_are_evicted_to_rows_and_markers_are_kept() {
 
         let view = core.sessions.view().await.expect("views");
         let evicted: Vec<_> =
-            sids.iter().filter(|sid| view.session(sid, SessionKind::Online).is_none()).collect();
+            sids.iter().filter(|sid| view.session(sid.expose(), SessionKind::Online).is_none()).collect();
         assert!(evicted.contains(&&early.sid), "{}: {} of {}", database.name(), evicted.len(), sids.len());
-        let find = async |sid: &String| core.sessions.find(&realm, sid, SessionKind::Online).await;
+        let find =
+            async |sid: &InternalSid| core.sessions.find_internal(&realm, sid, SessionKind::Online).await;
         if let TestDatabase::Server(server) = &database {
             server.stop();
             let found = find(&early.sid).await;
@@ -395,7 +401,7 @@ async fn sessions_beyond_capacity_are_evicted_to_rows_and_markers_are_kept() {
         for sid in &sids {
             assert!(
                 when_capacity_allows(async || find(sid).await).await.is_some(),
-                "{}: {sid} is lost",
+                "{}: {sid:?} is lost",
                 database.name()
             );
         }
@@ -433,7 +439,9 @@ async fn session_counts_include_sessions_only_in_the_database() {
 
         // Some are reloaded by being used, two of those end, and one is new.
         for sid in &sids[..5] {
-            assert!(core.sessions.find(&realm, sid, SessionKind::Online).await.expect("reads").is_some());
+            assert!(
+                core.sessions.find_internal(&realm, sid, SessionKind::Online).await.expect("reads").is_some()
+            );
         }
         assert_eq!((count().await.expect("counts"), in_memory().await), (11, 5), "half of them");
         for sid in &sids[..2] {

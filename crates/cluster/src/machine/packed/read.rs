@@ -28,7 +28,7 @@ pub(super) fn session(packed: &Packed, sid: Sid, kind: SessionKind, names: &Name
     let remember_me = from.byte() != 0;
     let user = from.text().into();
     let mut session = UserSession {
-        sid: sid.text(),
+        sid: sid.text().into(),
         kind,
         realm: names.text(packed.realm).into(),
         user,

@@ -53,7 +53,7 @@ fn every_failed_redemption_invalidates_the_code() {
         let mut machine = TestMachine::default();
         let sid = machine.sign_in(0);
 
-        let refused = machine.redeem(SECOND, RedeemCode { sid: sid.clone(), ..wrong });
+        let refused = machine.redeem(SECOND, RedeemCode { sid: sid.as_str().into(), ..wrong });
 
         assert_eq!(refused, expected);
         assert_eq!(machine.redeem(2 * SECOND, redeem(&sid)), RedemptionOutcome::Unknown);

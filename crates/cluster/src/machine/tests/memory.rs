@@ -123,7 +123,7 @@ impl SampleRealm {
             login: None,
         };
         let attach = AttachClient {
-            sid,
+            sid: sid.into(),
             realm: self.realm.clone(),
             user,
             client: self.part(place + 1),

@@ -101,7 +101,7 @@ fn of_session(which: u8, number: u8, kind: SessionKind, client: ClientUuid, smal
         5 if small % 2 == 1 => {
             let access = RevokedToken::Access(lab(), number.to_string(), DurationMs(MINUTE));
             let token = if small == 1 { access } else { RevokedToken::Refresh(kind) };
-            Command::RevokeGrant(RevokeGrant { sid, client, token })
+            Command::RevokeGrant(RevokeGrant { sid: sid.into(), client, token })
         }
         5 => Command::EndClientSession { sid, kind, client, or_session: small > 1 },
         6 if small > 1 => {
@@ -168,7 +168,7 @@ fn of_rows(which: u8, number: u8, kind: SessionKind, client: ClientUuid, small: 
         4 | 5 => Command::Evict { keys: vec![key] },
         6 | 7 => {
             let session = crate::session::UserSession {
-                sid: sid.clone(),
+                sid: sid.as_str().into(),
                 kind,
                 realm: lab(),
                 user: user(number),
@@ -287,7 +287,7 @@ fn of_others(which: u8, number: u8, client: ClientUuid, small: u8) -> Command {
             1 => Command::TakeNotifications { max: 2, lifespan: DurationMs(MINUTE) },
             2 => {
                 let issuer = "https://id.test/lab".to_owned();
-                let sid = fixed_sid(&user, number);
+                let sid = fixed_sid(&user, number).into();
                 let notification = NewNotification {
                     issuer,
                     realm,

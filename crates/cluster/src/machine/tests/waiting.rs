@@ -206,7 +206,7 @@ fn user_logout_ends_all_sessions_and_queues_notifications_atomically() {
     assert!(machine.alive(SECOND, &theirs.sid, SessionKind::Online).is_some(), "another's stands");
     let mut told: Vec<_> = taken(&mut machine, 2 * SECOND)
         .into_iter()
-        .map(|notification| (notification.sid, notification.clients))
+        .map(|notification| (notification.sid.expose().to_owned(), notification.clients))
         .collect();
     told.sort();
     let mut expected = mine.map(|sid| (sid, vec![shop()])).to_vec();

@@ -41,8 +41,8 @@ async fn migrated_realm_raises_the_version_and_is_reloaded_once_across_leaders()
     assert_eq!(next_floor().await, floor);
     for index in (0..3).filter(|index| *index != leader) {
         let view = view(lab.cluster(index)).await;
-        let are_live =
-            [&rehearsed, &later].map(|session| view.session(&session.sid, SessionKind::Online).is_some());
+        let are_live = [&rehearsed, &later]
+            .map(|session| view.session(session.sid.expose(), SessionKind::Online).is_some());
         assert_eq!((are_live, view.epoch_began()), ([false, true], None));
         assert_eq!(lab.status(index).await.cluster_version, 2);
     }

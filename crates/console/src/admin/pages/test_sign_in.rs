@@ -52,15 +52,15 @@ impl Pending {
 
     /// Returns the `state` parameter.
     fn seal(&self, cx: &Context) -> String {
-        let sealed =
-            Self::keys(cx).seal_bytes(cx.session.ticket.sid.as_bytes(), json!(self).to_string().as_bytes());
+        let sealed = Self::keys(cx)
+            .seal_bytes(cx.session.ticket.sid.expose().as_bytes(), json!(self).to_string().as_bytes());
         encoding::base64url(&sealed)
     }
 
     /// Reads a `state` that was sealed in this console session and for this realm.
     fn open(cx: &Context, state: &str) -> Option<Self> {
-        let opened =
-            Self::keys(cx).open_bytes(cx.session.ticket.sid.as_bytes(), &encoding::from_base64url(state)?);
+        let opened = Self::keys(cx)
+            .open_bytes(cx.session.ticket.sid.expose().as_bytes(), &encoding::from_base64url(state)?);
         serde_json::from_slice(&opened.ok()?).ok()
     }
 }

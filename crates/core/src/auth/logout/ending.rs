@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use keyraft_cluster::{
     command::{EndAndNotify, EndUser, FenceScope, NotificationTargets},
-    session::{SessionKind, UserSession},
+    session::{InternalSid, SessionKind, UserSession},
 };
 use keyraft_model::{Client, ClientUuid, UserId};
 
@@ -16,7 +16,7 @@ pub async fn end(
     core: &Core,
     realm: &RealmView,
     issuer: &str,
-    sid: &str,
+    sid: &InternalSid,
     kind: SessionKind,
 ) -> Result<Vec<UserSession>, Error> {
     end_except(core, realm, issuer, sid, kind, InformedClients::default()).await
@@ -27,7 +27,7 @@ pub async fn end_except(
     core: &Core,
     realm: &RealmView,
     issuer: &str,
-    sid: &str,
+    sid: &InternalSid,
     kind: SessionKind,
     informed: InformedClients<'_>,
 ) -> Result<Vec<UserSession>, Error> {
@@ -39,7 +39,7 @@ pub async fn end_except(
     }
     Names::of(&[session], |id| clients.contains(id)).keep(core, &realm.id).await;
     let end = EndAndNotify {
-        sid: sid.to_owned(),
+        sid: sid.expose().to_owned(),
         kind,
         client: None,
         or_session: true,
@@ -55,7 +55,7 @@ pub async fn end_several(
     core: &Core,
     realm: &RealmView,
     issuer: &str,
-    which: &[(String, SessionKind)],
+    which: &[(InternalSid, SessionKind)],
 ) -> Result<Vec<UserSession>, Error> {
     let mut clients = BTreeSet::new();
     let mut sessions = Vec::new();
@@ -131,7 +131,7 @@ impl Core {
             Names::of(&sessions, |one| one == id).keep(self, realm_id).await;
             for session in sessions {
                 let end = EndAndNotify {
-                    sid: session.sid.clone(),
+                    sid: session.sid.expose().to_owned(),
                     kind: session.kind,
                     client: Some(id.clone()),
                     or_session: false,
@@ -150,7 +150,7 @@ impl Core {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        sid: &str,
+        sid: &InternalSid,
         kind: SessionKind,
     ) -> Result<Vec<UserSession>, Error> {
         match &actor.request().issuer {

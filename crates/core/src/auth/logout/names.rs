@@ -9,7 +9,10 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use keyraft_cluster::session::{SessionNotes, UserSession};
 use keyraft_model::{ClientUuid, DurationMs, RealmId};
 
-use crate::{Core, Error, auth::migrated::public_sid};
+use crate::{
+    Core, Error,
+    auth::migrated::{PublicSid, public_sid},
+};
 
 /// The note of a client session that holds its `NameID`, and the prefix of the notes that qualify it.
 const NAME_NOTE: &str = "SAML_NAME_ID";
@@ -68,25 +71,24 @@ impl Names {
 }
 
 impl Core {
-    /// Returns the notes with the name that a SAML client had in an ended session, if they were kept. `sid` is the
-    /// public id.
+    /// Returns the notes with the name that a SAML client had in an ended session, if they were kept.
     pub async fn kept_name(
         &self,
         realm: &RealmId,
-        sid: &str,
+        sid: PublicSid<'_>,
         client: &ClientUuid,
     ) -> Result<Option<SessionNotes>, Error> {
         self.logout_record(realm, &key(sid, client)).await
     }
 
     /// Removes a name whose notification was delivered. After a failure, it expires.
-    pub async fn forget_name(&self, realm: &RealmId, sid: &str, client: &ClientUuid) {
+    pub async fn forget_name(&self, realm: &RealmId, sid: PublicSid<'_>, client: &ClientUuid) {
         if let Err(error) = self.consume_logout_record(realm, &key(sid, client)).await {
             tracing::debug!(%error, "failed to remove the NameID of a delivered logout");
         }
     }
 }
 
-fn key(sid: &str, client: &ClientUuid) -> String {
+fn key(sid: PublicSid<'_>, client: &ClientUuid) -> String {
     format!("name|{sid}|{client}")
 }

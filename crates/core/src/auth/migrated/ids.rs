@@ -5,8 +5,8 @@ use keyraft_crypto::{digest, encoding};
 use keyraft_model::{RealmId, UserId};
 use keyraft_realm::session_ids::MARK;
 
-pub(super) use keyraft_realm::session_ids::is_internal;
-pub use keyraft_realm::session_ids::{SID_NOTE, public_sid};
+pub use keyraft_realm::session_ids::{PublicSid, SID_NOTE, public_sid};
+pub(super) use keyraft_realm::session_ids::{has_mark, is_migrated};
 
 /// The length of a UUID, and of Keycloak's column.
 const KEYCLOAK_SID_MAX: usize = 36;
@@ -50,7 +50,7 @@ mod tests {
 
             assert_eq!(sid, expected);
             assert_eq!(handle::slot_of_sid(&sid), Some(handle::slot_of_user(&realm, &user)));
-            assert!(is_internal(&sid) && !is_internal(keycloak_sid) && is_keycloak_sid(keycloak_sid));
+            assert!(has_mark(&sid) && !has_mark(keycloak_sid) && is_keycloak_sid(keycloak_sid));
         }
     }
 

@@ -6,7 +6,7 @@ use keyraft_cluster::{
     ClusterView, SessionView,
     command::SessionUse,
     handle,
-    session::{SessionKind, UserSession},
+    session::{InternalSid, SessionKind, UserSession},
 };
 use keyraft_model::{RealmId, UserId};
 use keyraft_store::migrated_sessions;
@@ -31,10 +31,16 @@ impl<'a> From<&'a str> for NamedSession<'a> {
     }
 }
 
+impl<'a> From<&'a InternalSid> for NamedSession<'a> {
+    fn from(sid: &'a InternalSid) -> Self {
+        sid.expose().into()
+    }
+}
+
 impl NamedSession<'_> {
     /// Whether the session may be stored under another id.
     fn may_be_renamed(&self, realm: &RealmView) -> bool {
-        realm.is_migrated() && ids::is_keycloak_sid(self.sid) && !ids::is_internal(self.sid)
+        realm.is_migrated() && ids::is_keycloak_sid(self.sid) && !ids::has_mark(self.sid)
     }
 
     fn derived_sid(&self, realm: &RealmView) -> Option<String> {
@@ -43,7 +49,7 @@ impl NamedSession<'_> {
     }
 
     fn accepts(&self, session: &UserSession) -> bool {
-        !self.must_be_migrated || (ids::is_internal(&session.sid) && public_sid(session) == self.sid)
+        !self.must_be_migrated || (ids::is_migrated(&session.sid) && public_sid(session).as_str() == self.sid)
     }
 }
 
@@ -90,7 +96,7 @@ async fn search(
     // The online and the offline session share their ids.
     let other = if kind == SessionKind::Online { SessionKind::Offline } else { SessionKind::Online };
     if let Some(twin) = in_memory(&view, realm, named, other) {
-        return Ok(cluster.find(&twin.sid, kind, used).await?);
+        return Ok(cluster.find(twin.sid.expose(), kind, used).await?);
     }
     // An id outside the slot of its user is not one of ours.
     let slot = handle::slot_of_sid(named.sid);
@@ -113,22 +119,26 @@ async fn search(
 
 impl Core {
     /// Like [`public_sid`] for the internal id of an online session in this node's memory. Any other id stays as it is.
-    pub fn public_sid_in_memory(&self, sid: &str) -> String {
-        let session =
-            ids::is_internal(sid).then(|| self.cluster.local_view().session(sid, SessionKind::Online));
-        session.flatten().as_deref().map_or(sid, public_sid).to_owned()
+    pub fn public_sid_in_memory(&self, sid: &InternalSid) -> String {
+        if ids::is_migrated(sid)
+            && let Some(session) = self.cluster.local_view().session(sid.expose(), SessionKind::Online)
+        {
+            return public_sid(&session).to_string();
+        }
+        sid.expose().to_owned()
     }
 
     /// Like [`public_sid`] for the internal id of a session that ended up to a day ago.
     ///
     /// # Errors
     /// [`Error::Unavailable`], only for a migrated session.
-    pub async fn public_sid_of_ended(&self, realm: &RealmId, sid: &str) -> Result<String, Error> {
-        if ids::is_internal(sid)
-            && let Some(public) = migrated_sessions::find_keycloak_sid(&self.store, realm, sid).await?
+    pub async fn public_sid_of_ended(&self, realm: &RealmId, sid: &InternalSid) -> Result<String, Error> {
+        if ids::is_migrated(sid)
+            && let Some(public) =
+                migrated_sessions::find_keycloak_sid(&self.store, realm, sid.expose()).await?
         {
             return Ok(public);
         }
-        Ok(sid.to_owned())
+        Ok(sid.expose().to_owned())
     }
 }

@@ -5,7 +5,7 @@ use keyraft_cluster::{
         Command, CommandOutcome, EndAndNotify, EndUser, FenceScope, LogoutNotification, NewNotification,
         NotificationOutcome, NotificationTargets,
     },
-    session::{SessionKind, UserSession},
+    session::{InternalSid, SessionKind, UserSession},
 };
 use keyraft_model::{ClientUuid, DurationMs, RealmId, UserId};
 
@@ -17,20 +17,24 @@ const NOTIFICATIONS_PER_ENTRY: usize = 100;
 
 impl Sessions {
     /// Ends a user session with all its client sessions, and returns what was ended for logout notifications.
-    pub async fn end(&self, sid: &str, kind: SessionKind) -> Result<Vec<UserSession>, Error> {
-        ended(self.write(Command::EndSession { sid: sid.to_owned(), kind }).await?)
+    pub async fn end(&self, sid: &InternalSid, kind: SessionKind) -> Result<Vec<UserSession>, Error> {
+        ended(self.write(Command::EndSession { sid: sid.expose().to_owned(), kind }).await?)
     }
 
     /// Ends one client session. With `or_session`, the user session ends too if that was its only client.
     pub async fn end_client(
         &self,
-        sid: &str,
+        sid: &InternalSid,
         kind: SessionKind,
         client: &ClientUuid,
         or_session: bool,
     ) -> Result<Vec<UserSession>, Error> {
-        let command =
-            Command::EndClientSession { sid: sid.to_owned(), kind, client: client.clone(), or_session };
+        let command = Command::EndClientSession {
+            sid: sid.expose().to_owned(),
+            kind,
+            client: client.clone(),
+            or_session,
+        };
         ended(self.write(command).await?)
     }
 
@@ -43,12 +47,13 @@ impl Sessions {
     /// Ends sessions that are in memory, 100 per command, and queues their logout notifications.
     pub async fn end_several(
         &self,
-        which: &[(String, SessionKind)],
+        which: &[(InternalSid, SessionKind)],
         notify: NotificationTargets,
     ) -> Result<Vec<UserSession>, Error> {
         let mut notifications = Vec::new();
         for some in which.chunks(NOTIFICATIONS_PER_ENTRY) {
-            let command = Command::EndSessions { sessions: some.to_vec(), notify: notify.clone() };
+            let sessions = some.iter().map(|(sid, kind)| (sid.expose().to_owned(), *kind)).collect();
+            let command = Command::EndSessions { sessions, notify: notify.clone() };
             notifications.extend(ended(self.write(command).await?)?);
         }
         Ok(notifications)

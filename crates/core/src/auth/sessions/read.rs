@@ -6,7 +6,7 @@ use keyraft_cluster::{
     ClusterView, PresentedCode, SessionView,
     backing::SessionOwner,
     command::{Command, HandleHash, MoveForward, SessionUse},
-    session::{SessionKind, UserSession},
+    session::{InternalSid, SessionKind, UserSession},
 };
 use keyraft_model::{ClientUuid, RealmId, UserId};
 use keyraft_realm::limits;
@@ -35,8 +35,8 @@ impl Sessions {
     ///
     /// # Errors
     /// [`Error::Unavailable`] if that cannot be determined, for example because the database is unavailable.
-    pub async fn get(&self, sid: &str, kind: SessionKind) -> Result<Option<Arc<UserSession>>, Error> {
-        let (_, session) = self.cluster.find(sid, kind, None).await?;
+    pub async fn get(&self, sid: &InternalSid, kind: SessionKind) -> Result<Option<Arc<UserSession>>, Error> {
+        let (_, session) = self.cluster.find(sid.expose(), kind, None).await?;
         Ok(session)
     }
 
@@ -99,8 +99,8 @@ impl Sessions {
     ///
     /// # Errors
     /// As [`Sessions::get`].
-    pub async fn presented(&self, sid: &str, hash: &HandleHash) -> Result<PresentedCode, Error> {
-        Ok(self.cluster.presented(sid, hash).await?)
+    pub async fn presented(&self, sid: &InternalSid, hash: &HandleHash) -> Result<PresentedCode, Error> {
+        Ok(self.cluster.presented(sid.expose(), hash).await?)
     }
 
     /// Returns the session with that public or internal id if it is active in this realm under the current limits.
@@ -113,6 +113,16 @@ impl Sessions {
         &self,
         realm: &RealmView,
         sid: &str,
+        kind: SessionKind,
+    ) -> Result<Option<Arc<UserSession>>, Error> {
+        self.find_named(realm, sid.into(), kind).await
+    }
+
+    /// Like [`Sessions::find`] for the id under which the session is stored.
+    pub async fn find_internal(
+        &self,
+        realm: &RealmView,
+        sid: &InternalSid,
         kind: SessionKind,
     ) -> Result<Option<Arc<UserSession>>, Error> {
         self.find_named(realm, sid.into(), kind).await
@@ -183,9 +193,9 @@ impl Sessions {
         let (view, found) = migrated::find(self, realm, named, kind, Some(&used)).await?;
         let is_of_before = predates_epoch(&view, used.at);
         if let Some(session) = found.as_ref().filter(|session| is_of_before && session.last_use < used.at) {
-            let forward = MoveForward { sid: session.sid.clone(), kind, used, chain: None };
+            let forward = MoveForward { sid: session.sid.expose().to_owned(), kind, used, chain: None };
             self.write(Command::MoveForward(forward)).await?;
-            return self.find(realm, &session.sid, kind).await;
+            return self.find_internal(realm, &session.sid, kind).await;
         }
         Ok(found.filter(|session| is_active(&view, realm, session)))
     }

@@ -2,7 +2,7 @@
 
 use keyraft_cluster::{
     command::{OnceKey, OnceKind},
-    session::{SessionKind, UserSession},
+    session::{InternalSid, SessionKind, UserSession},
 };
 use keyraft_crypto::{digest, jose};
 use keyraft_federation::upstream::{LogoutToken, UpstreamError};
@@ -101,7 +101,7 @@ impl Core {
         realm: &RealmView,
         alias: &str,
         token: &LogoutToken,
-    ) -> Result<Vec<(String, SessionKind)>, Error> {
+    ) -> Result<Vec<(InternalSid, SessionKind)>, Error> {
         let selector = match &token.session_id {
             Some(sid) => BrokerSessionSelector::Session(sid),
             None => BrokerSessionSelector::Subject(token.subject.as_deref().unwrap_or_default()),
@@ -117,7 +117,7 @@ impl Core {
         alias: &str,
         selector: BrokerSessionSelector<'_>,
         kinds: &[SessionKind],
-    ) -> Result<Vec<(String, SessionKind)>, Error> {
+    ) -> Result<Vec<(InternalSid, SessionKind)>, Error> {
         let mut named = Vec::new();
         let mut after = String::new();
         loop {

@@ -81,7 +81,7 @@ impl Core {
         named.dedup();
         let mut sessions: Vec<Arc<UserSession>> = Vec::new();
         for (sid, kind) in named {
-            sessions.extend(self.sessions.find(realm, &sid, kind).await?);
+            sessions.extend(self.sessions.find_internal(realm, &sid, kind).await?);
         }
         let has_name = |session: &UserSession| SamlSession::of(session).is_some_and(|one| one.name() == name);
         // A provider may give many users the same `SessionIndex` (SAML Core, section 2.7.2).

@@ -144,7 +144,7 @@ async fn issue(cx: GrantContext<'_>) -> Result<Assertion, GrantError> {
             "issued_token_type": TOKEN_TYPE, "access_token": sign(&cx, &claims).await?, "token_type": "N_A",
             "scope": scope, "expires_in": end.secs() - now.secs(),
         }),
-        sid: live.session.as_deref().map(|session| public_sid(session).to_owned()),
+        sid: live.session.as_deref().map(|session| public_sid(session).to_string()),
         details: events::details(details.chain([("username", user.user.username.as_str())])),
     })
 }

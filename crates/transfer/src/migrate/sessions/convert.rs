@@ -107,7 +107,7 @@ fn live_session(
         return Err("revoked by not-before");
     }
     Ok(UserSession {
-        sid: internal_sid(&cx.realm.id, user, id),
+        sid: internal_sid(&cx.realm.id, user, id).into(),
         kind,
         realm: cx.realm.id.clone(),
         user: user.clone(),

@@ -26,7 +26,7 @@ async fn small_node(database: &TestDatabase, folder: &Folder, kib: u64) -> Core 
 }
 
 /// Like [`leave_rows_of`], for `count` users.
-async fn leave_rows(database: &TestDatabase, count: usize, started: UnixMs) -> Vec<String> {
+async fn leave_rows(database: &TestDatabase, count: usize, started: UnixMs) -> Vec<InternalSid> {
     leave_rows_of(database, (0..count).map(|number| format!("user-{number}")), started).await
 }
 
@@ -35,7 +35,7 @@ async fn leave_rows_of(
     database: &TestDatabase,
     users: impl Iterator<Item = String>,
     started: UnixMs,
-) -> Vec<String> {
+) -> Vec<InternalSid> {
     let expires = started.plus(DurationMs(HOUR));
     let at_shop = ClientSession {
         started,
@@ -51,7 +51,7 @@ async fn leave_rows_of(
         .map(|user| {
             let user = user.into();
             UserSession {
-                sid: handle::new_sid(&lab(), &user),
+                sid: handle::new_sid(&lab(), &user).into(),
                 kind: SessionKind::Online,
                 realm: lab(),
                 user,
@@ -92,8 +92,13 @@ async fn ended_sessions_beyond_capacity_are_evicted_and_stay_ended() {
     }
 
     for sid in &ended[..20] {
-        assert!(core.sessions.find(&realm, sid, SessionKind::Online).await.expect("reads").is_none());
-        assert_eq!(sessions::find(&core.store, sid, false).await.expect("reads").expect("is").doc, None);
+        assert!(
+            core.sessions.find_internal(&realm, sid, SessionKind::Online).await.expect("reads").is_none()
+        );
+        assert_eq!(
+            sessions::find(&core.store, sid.expose(), false).await.expect("reads").expect("is").doc,
+            None
+        );
     }
     stop(core).await;
 }
@@ -110,10 +115,11 @@ async fn loads_beyond_capacity_find_their_sessions_while_others_are_evicted() {
     // Each of these is idle when it arrives, and the sessions need several times the limit.
     let readers = sids.chunks(100).map(async |sids| {
         for sid in sids {
-            let found = eventually(async || match core.cluster.find(sid, SessionKind::Online, None).await {
-                Err(full @ keyraft_cluster::Error::Busy) => Err(not_yet(full)),
-                other => Ok(other?.1),
-            });
+            let found =
+                eventually(async || match core.cluster.find(sid.expose(), SessionKind::Online, None).await {
+                    Err(full @ keyraft_cluster::Error::Busy) => Err(not_yet(full)),
+                    other => Ok(other?.1),
+                });
             assert!(found.await.expect("answers").is_some());
         }
     });
@@ -142,8 +148,10 @@ async fn list_of_a_user_has_the_sessions_that_are_evicted_while_it_loads_the_oth
             }
             tokio::task::yield_now().await;
         };
-        let key =
-            |session: &Arc<UserSession>| RowKey::Session { sid: session.sid.clone(), kind: session.kind };
+        let key = |session: &Arc<UserSession>| RowKey::Session {
+            sid: session.sid.expose().to_owned(),
+            kind: session.kind,
+        };
         core.cluster.write(Command::Evict { keys: loaded.iter().map(key).collect() }).await.expect("writes")
     };
     let (listed, evicted) =
@@ -181,7 +189,7 @@ async fn last_writes_before_an_outage_stay_in_memory_for_a_failover() {
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
     let view = core.cluster.local_view();
-    let found = [&live, &ended].map(|session| view.find(&session.sid, SessionKind::Online));
+    let found = [&live, &ended].map(|session| view.find(session.sid.expose(), SessionKind::Online));
     server.resume();
 
     assert!(matches!(found, [Found::Live(_), Found::Absent]), "{found:?}");
@@ -202,7 +210,8 @@ async fn lost_commit_is_written_again_without_a_resync() {
     let old = sign_in(&core, "alice", None).await;
     until_flushed(&core).await;
     // Deleting this row shows later whether it was written again, as a resync would do.
-    let stored = sessions::find(&core.store, &untouched.sid, false).await.expect("reads").expect("is");
+    let stored =
+        sessions::find(&core.store, untouched.sid.expose(), false).await.expect("reads").expect("is");
     sessions::reap_sessions(&core.store, stored.expires.plus(DurationMs(60_001))).await.expect("reaps");
     stop(core).await;
     std::fs::copy(folder.join("k.db"), folder.join("standby.db")).expect("is saved");
@@ -218,7 +227,8 @@ async fn lost_commit_is_written_again_without_a_resync() {
     std::fs::copy(folder.join("standby.db"), folder.join("k.db")).expect("takes over");
     let core = node(&database, &home, None).await;
 
-    let row = async |sid: &str| sessions::find(&core.store, sid, false).await.expect("reads");
+    let row =
+        async |sid: &InternalSid| sessions::find(&core.store, sid.expose(), false).await.expect("reads");
     within(Duration::from_secs(15), "the login is written", async || row(&new.sid).await.is_some()).await;
     assert_eq!(row(&old.sid).await.expect("is").doc, None, "the logout is written");
     assert!(!core.cluster.health().is_resyncing);
@@ -237,7 +247,9 @@ async fn many_stored_sessions_are_counted_and_paged_without_gaps() {
         let core = node(&database, &folder.join(database.name()), None).await;
         let realm = core.realm("lab").await.expect("reads").expect("is");
         for sid in &sids[..10] {
-            assert!(core.sessions.find(&realm, sid, SessionKind::Online).await.expect("reads").is_some());
+            assert!(
+                core.sessions.find_internal(&realm, sid, SessionKind::Online).await.expect("reads").is_some()
+            );
         }
         core.sessions.end(&sids[0], SessionKind::Online).await.expect("ends");
         core.sessions.end_of_user(&lab(), &"user-99".into(), None).await.expect("ends");
@@ -271,7 +283,10 @@ async fn session_that_a_wrong_clock_has_stamped_in_the_future_is_absent() {
     let core = node(&database, &folder.join("node"), None).await;
     let realm = core.realm("lab").await.expect("reads").expect("is");
 
-    assert_eq!(core.sessions.find(&realm, &sids[0], SessionKind::Online).await.expect("answers"), None);
+    assert_eq!(
+        core.sessions.find_internal(&realm, &sids[0], SessionKind::Online).await.expect("answers"),
+        None
+    );
     stop(core).await;
 }
 
@@ -289,7 +304,7 @@ async fn new_session_gets_offline_access_during_an_outage_although_others_are_st
     server.stop();
     let online = sign_in(&core, "alice", None).await;
     let offline = core.cluster.write(Command::StartOffline {
-        sid: online.sid,
+        sid: online.sid.expose().to_owned(),
         client: "shop".into(),
         session_limits: limits(),
         client_limits: SessionTimeouts::default(),

@@ -19,11 +19,11 @@ use super::*;
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Creates the realm with the row of an offline session from 2017, which no log knows, and begins a run.
-async fn begin_with_session(db: &Db) -> (MigrationRun, String) {
+async fn begin_with_session(db: &Db) -> (MigrationRun, InternalSid) {
     fill(db).await;
     let now = UnixMs(std::time::UNIX_EPOCH.elapsed().expect("is past").as_millis().try_into().expect("fits"));
     let session = UserSession {
-        sid: handle::new_sid(&lab(), &"alice".into()),
+        sid: handle::new_sid(&lab(), &"alice".into()).into(),
         kind: SessionKind::Offline,
         realm: lab(),
         user: "alice".into(),
@@ -53,13 +53,16 @@ async fn until_open(core: &Core) {
 }
 
 /// Whether the offline session is live; `None` if that cannot be determined.
-async fn is_live(core: &Core, sid: &str) -> Option<bool> {
+async fn is_live(core: &Core, sid: &InternalSid) -> Option<bool> {
     Some(core.sessions.get(sid, SessionKind::Offline).await.ok()?.is_some())
 }
 
-async fn until_end_is_stored(core: &Core, sid: &str) {
+async fn until_end_is_stored(core: &Core, sid: &InternalSid) {
     within(PATIENCE, "the end is stored", async || {
-        sessions::find(&core.store, sid, true).await.expect("reads").is_some_and(|row| row.doc.is_none())
+        sessions::find(&core.store, sid.expose(), true)
+            .await
+            .expect("reads")
+            .is_some_and(|row| row.doc.is_none())
     })
     .await;
 }
@@ -158,7 +161,7 @@ async fn jobs_skip_a_realm_that_is_being_migrated_and_serve_the_others() {
     let key = broker_sessions::BrokerSessionKey {
         realm: lab(),
         user: "alice".into(),
-        sid,
+        sid: sid.expose().to_owned(),
         alias: "upstream".into(),
     };
     let other = Realm { id: "other".into(), name: "other".into(), events_enabled: true, ..Realm::default() };
@@ -182,7 +185,12 @@ async fn jobs_skip_a_realm_that_is_being_migrated_and_serve_the_others() {
     let core = node(&database, &folder.join("node"), None).await;
 
     for realm_id in [lab(), other.id.clone()] {
-        core.events.emit(&Event { kind: "LOGIN".into(), realm_id, time: UnixMs(1), ..Event::default() });
+        core.events.emit(&Event {
+            kind: keyraft_model::EventType::Login.into(),
+            realm_id,
+            time: UnixMs(1),
+            ..Event::default()
+        });
     }
     tokio::spawn(events::write_behind(core.clone(), TaskHeartbeat::new("events")));
 

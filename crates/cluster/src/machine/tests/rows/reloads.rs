@@ -48,13 +48,13 @@ fn may_be_stored(machine: &TestMachine, sid: &str, after: i64) -> bool {
 fn reload_makes_rows_loadable_until_they_expire_without_a_new_epoch() {
     let mut machine = upgraded();
     let (session, row) = migrated();
-    assert!(!may_be_stored(&machine, &session.sid, 0));
+    assert!(!may_be_stored(&machine, session.sid.expose(), 0));
 
     assert_eq!(reload(&mut machine, "first"), Reloading::Done(machine.state.version()));
 
-    assert_eq!([0, HOUR].map(|after| may_be_stored(&machine, &session.sid, after)), [true, false]);
+    assert_eq!([0, HOUR].map(|after| may_be_stored(&machine, session.sid.expose(), after)), [true, false]);
     assert_eq!(load(&mut machine, 0, &row), Loading::Loaded);
-    assert_eq!(machine.alive(0, &session.sid, SessionKind::Online), Some(session));
+    assert_eq!(machine.alive(0, session.sid.expose(), SessionKind::Online), Some(session));
     assert_eq!((machine.state.epoch.number, machine.state.epoch.began), (1, None));
 }
 
@@ -67,7 +67,7 @@ fn reload_undoes_a_rehearsal_and_spares_other_realms() {
     load(&mut machine, 0, &ended);
     let notify = NotificationTargets { issuer: "https://id.test/lab".into(), clients: None };
     machine.at(0, Command::EndUser(EndUser { realm: lab(), user: alice(), notify }));
-    let absent = vec![(unknown.sid, SessionKind::Online)];
+    let absent = vec![(unknown.sid.expose().to_owned(), SessionKind::Online)];
     let read_at = machine.state.applied;
     machine.at(0, Command::Load(Load { rows: Vec::new(), absent, read_at, used: None }));
     machine
@@ -128,7 +128,7 @@ fn repeated_or_late_reload_undoes_no_logout() {
     let before = machine.state.version();
     let done = reload(&mut machine, "final");
     load(&mut machine, 0, &row);
-    machine.at(0, Command::EndSession { sid: session.sid, kind: SessionKind::Online });
+    machine.at(0, Command::EndSession { sid: session.sid.expose().to_owned(), kind: SessionKind::Online });
     machine.state = through_snapshot(&machine.state);
 
     assert_eq!(reload(&mut machine, "final"), done);

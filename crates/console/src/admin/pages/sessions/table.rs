@@ -25,7 +25,7 @@ impl Origin<'_> {
             Self::User => String::new(),
             Self::Client(client) => path!("&client={}", client),
         };
-        path!("sessions/{}/sign-out?type={}", public_sid(session), kind) + &list
+        path!("sessions/{}/sign-out?type={}", public_sid(session).as_str(), kind) + &list
     }
 
     /// The path of the list that the form was opened from.
@@ -72,7 +72,7 @@ pub(super) async fn sessions_table(
                 .cell(Text::time(session.last_use))
                 .cell(Text::time(session.started))
                 .cell(&session.ip_address)
-                .cell(Text::id(public_sid(session)))
+                .cell(Text::id(public_sid(session).as_str()))
                 .action(sign_out.about(&record.user.username).dialog()),
         );
     }

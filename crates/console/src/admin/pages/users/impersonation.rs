@@ -80,7 +80,7 @@ async fn impersonate(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, head(format!("Sign in as {name}?")), async |_| {
         let mut cookies = CookieJar::read(&cx.headers, &cx.origin, &cx.realm.settings);
         // Without its identity cookie, the administrator's own session could no longer be signed out.
-        let current_sid = is_own_realm.then_some(cx.session.ticket.sid.as_str());
+        let current_sid = is_own_realm.then_some(&cx.session.ticket.sid);
         let by = impersonation::Impersonator {
             principal: cx.principal(),
             actor: &cx.actor,

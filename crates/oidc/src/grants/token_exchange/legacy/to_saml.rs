@@ -83,5 +83,5 @@ async fn issue(cx: GrantContext<'_>) -> Result<(Value, Option<String>), GrantErr
         "not-before-policy": 0,
         "issued_token_type": SAML2,
     });
-    Ok((body, entered.session.map(|session| public_sid(&session).to_owned())))
+    Ok((body, entered.session.map(|session| public_sid(&session).to_string())))
 }

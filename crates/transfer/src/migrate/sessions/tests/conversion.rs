@@ -56,7 +56,7 @@ async fn a_session_keeps_its_times_and_gets_the_realms_limits() {
     let moved = outcome(&cx, &source, Some(0)).unwrap();
     let held = held(&cx, "app", &data).unwrap();
 
-    assert_eq!(moved.sid, migrated::internal_sid(&cx.realm.id, &source.user, "s"));
+    assert_eq!(moved.sid.expose(), migrated::internal_sid(&cx.realm.id, &source.user, "s"));
     assert_eq!((moved.started, moved.last_use, moved.expires), (ago(5_000), ago(50), ago(50 - 7_200)));
     assert_eq!((moved.remember_me, moved.ip_address.as_str()), (true, "192.0.2.7"));
     assert_eq!((held.started, held.last_use, held.expires), (ago(900), ago(60), ago(50 - 1_800)));
