@@ -59,11 +59,31 @@ impl Zone {
         self.rules.to_timestamp(local).ok().map(|at| UnixMs(at.as_millisecond()))
     }
 
+    /// Parses a date with a time, such as `2026-11-24 10:41 GMT+1`. A time without an offset is in this zone.
+    pub(super) fn time(&self, text: &str) -> Option<UnixMs> {
+        let text = with_plain_offset(text)?;
+        let joined = text.replace(" +", "+").replace(" -", "-");
+        match joined.parse::<Timestamp>() {
+            Ok(at) => Some(UnixMs(at.as_millisecond())),
+            Err(_) => self.read(text.parse().ok()?),
+        }
+    }
+
     /// Parses a date such as `2026-11-24` into the start of that day and the start of the next.
     pub(super) fn day(&self, text: &str) -> Option<(UnixMs, UnixMs)> {
         let day: civil::Date = text.parse().ok()?;
         Some((self.read(day.into())?, self.read(day.tomorrow().ok()?.into())?))
     }
+}
+
+/// Rewrites a zone as the console shows it, such as `GMT+9`, as an offset.
+fn with_plain_offset(text: &str) -> Option<String> {
+    let zone = text.split_once("GMT").or_else(|| text.split_once("UTC"));
+    let Some((time, offset)) = zone else { return Some(text.trim().to_owned()) };
+    let offset = if offset.is_empty() { "+0" } else { offset };
+    let (sign, amount) = offset.split_at_checked(1).filter(|(sign, _)| matches!(*sign, "+" | "-"))?;
+    let (hours, minutes) = amount.split_once(':').unwrap_or((amount, "00"));
+    time.contains(':').then(|| format!("{}{sign}{hours:0>2}:{minutes}", time.trim()))
 }
 
 impl LocalTime {

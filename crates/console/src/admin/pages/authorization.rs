@@ -17,6 +17,7 @@ mod scopes;
 mod server;
 mod settings;
 mod targets;
+mod time_policy;
 
 use keyraft_model::ClientUuid;
 

@@ -15,6 +15,7 @@ use super::{
     removal,
     rules::{self, TYPES},
     server::{Server, first_few, is_match, names_field, page_of},
+    time_policy,
 };
 use crate::admin::prelude::*;
 
@@ -138,11 +139,15 @@ fn with_fields<'a>(server: &Server, form: Form<'a>, kind: &'a str, own: Option<&
         Choice::new("NEGATIVE", "Negative").hint("Denies if the condition holds, and grants otherwise."),
     ];
     let combined = (kind == "aggregate").then(|| [policies_field(server, own).required(), strategy_field()]);
+    let zone = server.cx.zone.clone();
     form.fields(name_fields())
-        .fields(rules::fields(kind))
+        .fields(rules::fields(&server.cx, kind))
         .fields(combined.into_iter().flatten())
         .field(Field::radios("logic", "Logic", logic).default("POSITIVE").required())
-        .map_body(move |body| Ok(rules::representation(kind, body)))
+        .map_body(move |mut body| {
+            time_policy::store_in_utc(&mut body, &zone)?;
+            Ok(rules::representation(kind, body))
+        })
 }
 
 /// The values that the forms of all policies and permissions have.
@@ -265,6 +270,7 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     for (key, value) in rules::values(&cx, &policy.rule).await?.as_object().into_iter().flatten() {
         current[key] = value.clone();
     }
+    time_policy::show_in_zone(&mut current, &cx.zone);
     let call = server.api(&path!("policy/{}/{}", kind, policy.id));
     let form = with_fields(&server, Form::edit(current), kind, Some(policy))
         .api_calls(|body| vec![ApiCall::new("PUT", &call).json(body)]);

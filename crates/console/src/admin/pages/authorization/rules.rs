@@ -3,7 +3,10 @@
 use keyraft_core::authorization::representation::PolicyInput;
 use keyraft_model::authorization::Rule;
 
-use super::references::{self, Kind};
+use super::{
+    references::{self, Kind},
+    time_policy,
+};
 use crate::admin::prelude::*;
 
 /// Keycloak's name of each type that has a form, with its label and its purpose.
@@ -82,7 +85,7 @@ fn entries(rule: &Rule) -> Vec<(String, bool)> {
 }
 
 /// The fields that only policies of this type have.
-pub(super) fn fields(kind: &str) -> Vec<Field> {
+pub(super) fn fields(cx: &Context, kind: &str) -> Vec<Field> {
     let mut fields = Vec::new();
     if let Some(list) = list_of(kind) {
         fields.push(
@@ -110,29 +113,9 @@ pub(super) fn fields(kind: &str) -> Vec<Field> {
             Field::toggle("targetContextAttributes", "Match a context attribute")
                 .hint("The claim is looked up in the request's context instead of the token."),
         ],
-        "time" => time_fields(),
+        "time" => time_policy::fields(&cx.zone),
         _ => Vec::new(),
     });
-    fields
-}
-
-fn time_fields() -> Vec<Field> {
-    let text = |key: &str, label: &str| Field::text(key, label).when_empty(Value::Null);
-    let mut fields = vec![
-        text("notBefore", "Not before").hint("Such as 2030-01-31 09:00:00. All times are in UTC."),
-        text("notOnOrAfter", "Not after").hint("An empty field does not restrict, here and below."),
-    ];
-    let units = [
-        ("year", "Year"),
-        ("month", "Month"),
-        ("dayMonth", "Day of the month"),
-        ("hour", "Hour"),
-        ("minute", "Minute"),
-    ];
-    for (key, label) in units {
-        let range = [text(key, label), text(&format!("{key}End"), &format!("{label}, up to and including"))];
-        fields.extend(if key == "hour" { range } else { range.map(Field::advanced) });
-    }
     fields
 }
 

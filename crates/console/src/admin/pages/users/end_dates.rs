@@ -35,30 +35,16 @@ pub(in crate::admin::pages) fn field(cx: &Context, label: &str) -> Field {
     Field::text(UNTIL, label).hint(hint).chooser(Chooser::DateAndTime)
 }
 
-/// Rewrites a zone as the console shows it, such as `GMT+9`, as an offset.
-fn with_plain_offset(text: &str) -> Option<String> {
-    let zone = text.split_once("GMT").or_else(|| text.split_once("UTC"));
-    let Some((time, offset)) = zone else { return Some(text.trim().to_owned()) };
-    let offset = if offset.is_empty() { "+0" } else { offset };
-    let (sign, amount) = offset.split_at_checked(1).filter(|(sign, _)| matches!(*sign, "+" | "-"))?;
-    let (hours, minutes) = amount.split_once(':').unwrap_or((amount, "00"));
-    time.contains(':').then(|| format!("{}{sign}{hours:0>2}:{minutes}", time.trim()))
-}
-
 /// Reads a duration, a day or a time. A day, and a time without an offset, are in `zone`.
 fn parse(text: &str, now: UnixMs, zone: &Zone) -> Option<UnixMs> {
-    let text = &with_plain_offset(text)?;
+    let text = text.trim();
     if !text.contains('-') {
         // A bare number has no unit that a reader would expect.
         let seconds = duration::parse(text).filter(|_| text.parse::<i64>().is_err())?;
         let end = Timestamp::from_second(now.plus(DurationMs::from_secs(seconds)).secs()).ok()?;
         Some(UnixMs(end.as_millisecond()))
     } else if text.contains(':') {
-        let joined = text.replace(" +", "+").replace(" -", "-");
-        match joined.parse::<Timestamp>() {
-            Ok(at) => Some(UnixMs(at.as_millisecond())),
-            Err(_) => zone.read(text.parse().ok()?),
-        }
+        zone.time(text)
     } else if text.contains(' ') {
         None
     } else {
