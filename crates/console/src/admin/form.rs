@@ -42,6 +42,7 @@ use super::{
 const ATTRIBUTES: &str = "attributes";
 
 type MapBody<'a> = Box<dyn Fn(Value) -> Result<Value, Error> + Send + Sync + 'a>;
+type Changes<'a> = Box<dyn Fn(&Value) -> Vec<FieldChange> + Send + Sync + 'a>;
 type ApiCalls<'a> = Box<dyn Fn(&Value) -> Vec<ApiCall> + Send + Sync + 'a>;
 
 /// The description of a form.
@@ -63,6 +64,8 @@ pub(super) struct Form<'a> {
     api_calls: Option<ApiCalls<'a>>,
     /// The change that an action records, and the path of the form that reverts it.
     replacement: Option<(FieldChange, String)>,
+    /// The changes that an action records for a body. They cannot be reverted.
+    changes: Option<Changes<'a>>,
     is_read_only: bool,
 }
 
@@ -105,6 +108,7 @@ impl<'a> Form<'a> {
             map_body: None,
             api_calls: None,
             replacement: None,
+            changes: None,
             is_read_only: false,
         }
     }
@@ -205,6 +209,11 @@ impl<'a> Form<'a> {
             added: vec![after.to_owned()],
         };
         Self { replacement: Some((change, revert)), ..self }
+    }
+
+    /// Records in the history the old and new values of what an action changes for a body.
+    pub(super) fn changes(self, changes: impl Fn(&Value) -> Vec<FieldChange> + Send + Sync + 'a) -> Self {
+        Self { changes: Some(Box::new(changes)), ..self }
     }
 
     /// Sets the button that leaves the form.

@@ -147,6 +147,10 @@ pub(super) fn of(cx: &Context, form: &Form<'_>, draft: &Draft<'_>, title: &str, 
         revision.changes = vec![change.clone()];
         revision.form.clone_from(revert);
     }
+    if let Some(changes) = &form.changes {
+        let (body, _) = draft.body();
+        revision.changes = changes(&body);
+    }
     if form.kind == Kind::Edit {
         let labels: Vec<_> = draft.changes().map(|entry| entry.field.label.as_str()).collect();
         let verb = if cx.query.has(REVERT) { "reverted" } else { "changed" };

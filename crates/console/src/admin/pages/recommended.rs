@@ -4,6 +4,7 @@ use keyraft_management::{
     AdministrationExt as _,
     realms::RealmPatch,
     recommended::{self, Recommendation},
+    revisions::FieldChange,
 };
 use keyraft_model::JsonObject;
 
@@ -52,7 +53,9 @@ async fn apply(cx: Context) -> Result<Reply, Error> {
         missing.iter().copied().filter(|one| body[key(*one)] == true).collect()
     };
     let patch = |body: &Value| -> JsonObject { recommended::patch(&realm, &ticked(body)) };
-    let form = form.api_calls(|body| vec![ApiCall::new("PATCH", "").json(&patch(body).into())]);
+    let form = form
+        .api_calls(|body| vec![ApiCall::new("PATCH", "").json(&patch(body).into())])
+        .changes(|body| ticked(body).into_iter().map(|one| change(&realm, one)).collect());
 
     form.serve(&cx, page, async |submission| {
         let applied = ticked(&submission.body);
@@ -67,6 +70,29 @@ async fn apply(cx: Context) -> Result<Reply, Error> {
         Ok(cx.done("home", format!("Applied: {}.", recommended::labels(&applied))))
     })
     .await
+}
+
+/// Lists the values that a recommendation replaces and sets, for the history.
+fn change(realm: &Value, recommendation: Recommendation) -> FieldChange {
+    let mut change = FieldChange { label: recommendation.label().to_owned(), ..FieldChange::default() };
+    list_values(realm, &recommended::patch(realm, &[recommendation]), &mut change);
+    change
+}
+
+/// Adds a line for each field and attribute of a patch, and one for its stored value if it has any.
+fn list_values(stored: &Value, patch: &JsonObject, change: &mut FieldChange) {
+    for (name, new) in patch {
+        let old = &stored[name];
+        if let Value::Object(attributes) = new {
+            list_values(old, attributes, change);
+            continue;
+        }
+
+        if !old.is_null() {
+            change.removed.push(format!("{name}: {old}"));
+        }
+        change.added.push(format!("{name}: {new}"));
+    }
 }
 
 /// The key of a recommendation's field.

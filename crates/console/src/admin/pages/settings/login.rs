@@ -14,7 +14,7 @@ use keyraft_realm::flows::{
     walk::walk,
 };
 
-use super::{Groups, form, frame, stored};
+use super::{Groups, advanced, form, frame, stored};
 use crate::admin::{pages::authentication::refused, prelude::*};
 
 const DUPLICATES: &str = "duplicateEmailsAllowed";
@@ -51,7 +51,7 @@ pub(super) fn fields() -> Groups {
         Field::attribute(NEW_DEVICE_EMAIL),
         Field::attribute(LOGIN_HOOK),
     ];
-    vec![("Sign-in page", page), ("Usernames and email addresses", names), ("Further checks", checks)]
+    vec![("Sign-in page", page), ("Usernames and email addresses", names), ("Further checks", advanced(checks))]
 }
 
 /// The remedy that the home page offers for a password reset without the second factor.
