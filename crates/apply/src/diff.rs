@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use keyraft_management::realms::MASKED;
-use keyraft_model::{client_attribute, secrets::vault_key};
+use keyraft_model::{Setting, client_attribute, secrets::vault_key, setting};
 use serde_json::{Map, Value};
 
 /// Fields that hold no secret despite their names.
@@ -137,6 +137,16 @@ fn is_secret(path: &str) -> bool {
     if HARMLESS.iter().any(|name| path.ends_with(name)) {
         return false;
     }
+
+    // A switch or a number is no secret, even if its name has a word such as "password".
+    let is_switch_or_number =
+        |setting: &Setting| setting.as_flag().is_some() || setting.as_number().is_some();
+    let key = path.strip_prefix("attributes.").or(path.strip_prefix("config.")).unwrap_or(path);
+    let mut declared = setting::DECLARED.iter().copied().flatten();
+    if declared.any(|setting| setting.key == key && is_switch_or_number(setting)) {
+        return false;
+    }
+
     let path = path.to_ascii_lowercase().replace("passwordless", "");
     SECRET_WORDS.iter().any(|word| path.contains(word))
 }
@@ -204,6 +214,20 @@ mod tests {
         ] {
             assert!(!satisfies(&wanted, &has), "{wanted}");
         }
+    }
+
+    #[test]
+    fn switch_with_password_in_its_name_is_shown() {
+        let key = keyraft_model::realm_attribute::REFUSE_COMMON_PASSWORDS.key;
+        let wanted = json!({"attributes": {key: "true", "ldap.password": "true"}});
+
+        assert_eq!(
+            lines(&wanted, &json!({"attributes": {}})),
+            [
+                &format!("attributes.{key}: nothing -> \"true\""),
+                "attributes.ldap.password: nothing -> (secret)"
+            ]
+        );
     }
 
     #[test]

@@ -24,7 +24,7 @@ pub(crate) fn missing(file: &Representation, current: Option<&Value>) -> Vec<Rec
 /// Adds the recommendations that the realm lacks to a file, and returns them.
 ///
 /// One of whose settings the file has a value is left out whole. So are the admin protections in an existing realm,
-/// where they could refuse this command or another tool.
+/// where they could refuse this command or another tool, and recovery codes that the file's browser flow would not accept.
 pub(crate) fn add(file: &mut Representation, current: Option<&Value>) -> Vec<Recommendation> {
     let realm = resulting(file, current);
     let mut added = recommended::missing(&realm);
@@ -32,9 +32,25 @@ pub(crate) fn add(file: &mut Representation, current: Option<&Value>) -> Vec<Rec
     if current.is_some() {
         added.retain(|one| *one != Recommendation::AdminProtections);
     }
+    if defines_browser_flow_without_recovery_codes(file, &realm) {
+        added.retain(|one| *one != Recommendation::RecoveryCodes);
+    }
 
     recommended::fill_in(file, recommended::patch(&realm, &added));
     added
+}
+
+/// Whether a file defines the realm's browser flow, and none of its flows has an enabled step for recovery codes.
+fn defines_browser_flow_without_recovery_codes(file: &Representation, realm: &Value) -> bool {
+    let Some(Value::Array(flows)) = file.get("authenticationFlows") else { return false };
+    let browser_flow = realm["browserFlow"].as_str().unwrap_or("browser");
+    if !flows.iter().any(|flow| flow["alias"] == browser_flow) {
+        return false;
+    }
+
+    let recovery_code_form = providers::id_of(Authenticator::RecoveryCodeForm);
+    let mut steps = flows.iter().filter_map(|flow| flow["authenticationExecutions"].as_array()).flatten();
+    !steps.any(|step| step["authenticator"] == recovery_code_form && step["requirement"] != "DISABLED")
 }
 
 /// Turns on the browser flow's step for recovery codes, unless the file defines that flow.

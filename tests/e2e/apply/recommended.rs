@@ -56,3 +56,25 @@ async fn recovery_code_step_stays_off_beside_a_required_second_factor() -> Resul
     assert_eq!(recovery_code_step(&keyraft, realm.name()).await?, "DISABLED");
     Ok(())
 }
+
+#[tokio::test]
+async fn recovery_codes_are_offered_only_if_the_files_browser_flow_accepts_them() -> Result<()> {
+    let keyraft = crate::keyraft().await?;
+    let tool = Tool::start(keyraft.url()).await?;
+
+    for (name, requirement, is_offered) in [("step-off", "DISABLED", false), ("step-on", "REQUIRED", true)] {
+        let steps = json!([
+            {"priority": 10, "requirement": "REQUIRED", "authenticator": "auth-username-password-form"},
+            {"priority": 20, "requirement": requirement, "authenticator": "auth-recovery-authn-code-form"},
+        ]);
+        let flow = json!({"alias": "own", "providerId": "basic-flow", "topLevel": true, "authenticationExecutions": steps});
+        let file = json!({"realm": name, "browserFlow": "own", "authenticationFlows": [flow]});
+
+        let run = tool.settle(&file, &["--recommended"]).await?;
+
+        let attributes = &keyraft.read(&format!("/admin/realms/{name}")).await?["attributes"];
+        assert_eq!(attributes["keyraft.offerRecoveryCodes"] == "true", is_offered, "{name}");
+        assert_eq!(run.output.contains("lacks recommended settings"), !is_offered, "{}", run.output);
+    }
+    Ok(())
+}
