@@ -203,9 +203,28 @@ pub fn check_booleans(stored: Option<&Attributes>, wanted: &Attributes) -> Resul
     wrong.map_or(Ok(()), |(key, _)| Err(invalid(key, format!("{key} must be true or false"))))
 }
 
-/// Like [`check`], for a configuration that may be absent.
+/// Refuses a new value of an own numeric setting that is outside its range, where the default would silently apply.
+fn check_numbers(stored: Option<&Attributes>, wanted: &Attributes) -> Result<(), Error> {
+    for (key, value) in wanted {
+        let is_unchanged = stored.and_then(|stored| stored.get(key)) == Some(value);
+        if is_unchanged || !KNOWN.contains(key.as_str()) {
+            continue;
+        }
+
+        let mut declared = setting::DECLARED.iter().copied().flatten();
+        if let Some(number) = declared.find(|own| own.key == key).and_then(|own| own.as_number()) {
+            number.check(Some(value)).map_err(|error| invalid(key, error.to_string()))?;
+        }
+    }
+    Ok(())
+}
+
+/// Like [`check`], for a configuration that may be absent. It also checks the values of own booleans and numbers.
 pub fn check_config(stored: Option<&Attributes>, wanted: Option<&Attributes>) -> Result<(), Error> {
-    wanted.map_or(Ok(()), |wanted| check(stored, wanted).and(check_booleans(stored, wanted)))
+    let Some(wanted) = wanted else { return Ok(()) };
+    check(stored, wanted)?;
+    check_booleans(stored, wanted)?;
+    check_numbers(stored, wanted)
 }
 
 /// Like [`check`], for a client with its mappers.

@@ -133,3 +133,32 @@ async fn period_of_a_fresh_sign_in_is_set_by_the_administrators_own_realm() -> R
     assert!(of_master.get("confirmed").await?.has("#kc-login"));
     Ok(())
 }
+
+#[tokio::test]
+async fn period_of_a_fresh_sign_in_must_be_a_number_in_its_range() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("checked-period", json!({})).await?;
+    let period = |text: &str| json!({"attributes": {"keyraft.console.fresh-sign-in": text}});
+
+    for wrong in ["5m", "0", "86401"] {
+        let refusal = realm.change(period(wrong)).await.err().context(wrong)?;
+        assert!(refusal.to_string().contains("a whole number from 60 to 86400"), "{refusal}");
+    }
+    realm.change(period("300")).await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn history_shows_the_values_that_the_recommended_settings_replaced() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("former-values", json!({"passwordPolicy": "length(6)"})).await?;
+    let mut console = Console::of(&realm).await?;
+
+    console.submit("settings/recommended", &[]).await?;
+
+    let history = console.open("settings/history").await?.text();
+    for line in [r#"passwordPolicy: "length(6)""#, r#"passwordPolicy: "length(12) and"#] {
+        assert!(history.contains(line), "{history}");
+    }
+    Ok(())
+}
