@@ -5,6 +5,7 @@ pub(crate) mod back_channel_logout;
 pub(crate) mod browserless_grants;
 pub(crate) mod ciba;
 pub(crate) mod client_jwts;
+pub(crate) mod client_key_urls;
 pub(crate) mod client_policies;
 pub(crate) mod client_registration;
 pub(crate) mod code_flow;

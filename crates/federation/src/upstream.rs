@@ -5,9 +5,9 @@
 
 mod assertions;
 mod authorize;
-mod cache;
 mod client_auth;
 mod diagnose;
+mod documents;
 mod encrypted;
 mod endpoints;
 mod entra;

@@ -1,28 +1,35 @@
 //! The keys that verify a client's signatures: its public keys, inline or at its `jwks_uri`, and its secret.
 //!
-//! Fetched key sets are cached and go through the outbound guard. A replaced key is dropped after a minute and a new
+//! Fetched key sets are cached and go through the outbound guard. A withdrawn key is dropped after a minute and a new
 //! one is found after ten seconds, so a flood of assertions does not cause a flood of fetches.
 
-use std::time::{Duration, Instant};
+use std::{sync::Arc, time::Duration};
 
 use keyraft_core::{Core, services::outbound::UrlSource};
 use keyraft_crypto::{
     Secret, jose,
     keys::{Algorithm, VerifyingKey},
 };
+use keyraft_federation::document_cache::{CopyVerdict, DocumentAges, DocumentCache, DocumentLookup, PAUSE};
 use keyraft_model::{Client, HasSettings as _, JsonObject, RealmId, client_attribute};
 use keyraft_realm::client_secrets::{self, SecretError, SecretGeneration};
-use quick_cache::sync::Cache;
+use tracing::Instrument as _;
 
 use crate::{Oidc, realm_request::RealmRequest};
 
 /// Algorithms whose key is the client's secret.
 pub(crate) const SYMMETRIC: [Algorithm; 3] = [Algorithm::HS256, Algorithm::HS384, Algorithm::HS512];
 
-pub(crate) const CACHE_TTL: Duration = Duration::from_mins(1);
-/// The delay before refetching a key set that lacks the requested key.
-pub(crate) const REFETCH_DELAY: Duration = Duration::from_secs(10);
-pub(crate) const MAX_CLIENTS: usize = 1_000;
+const AGES: DocumentAges = DocumentAges {
+    refetch_lacking_after: PAUSE,
+    refresh_after: Duration::from_mins(1),
+    retry_refresh_after: PAUSE,
+    // No longer than `refresh_after`: the thief of a key must not keep it valid by making the URL fail.
+    expire_after: Duration::from_mins(1),
+};
+
+/// The maximum number of key sets in one cache.
+const MAX_KEY_SETS: usize = 1_000;
 
 /// Returns a client's public keys from its JWK Set, by URL or inline, or from its certificate; `None` if none can be
 /// read. `kid` is the key that is needed.
@@ -33,9 +40,8 @@ pub(crate) async fn published(
     kid: Option<&str>,
 ) -> Option<Vec<VerifyingKey>> {
     if client.setting(client_attribute::USE_JWKS_URL) {
-        let url = client.attribute(client_attribute::JWKS_URL)?;
-        let source = UrlSource::of_client(client);
-        return oidc.client_keys.fetch(&oidc.core, realm, url, source, kid).await;
+        let keys = oidc.client_keys.0.get(&oidc.core, realm, client, |keys| has_key(keys, kid)).await?;
+        return Some(keys.to_vec());
     }
     if client.setting(client_attribute::USE_JWKS_STRING) {
         return jose::parse_jwks(client.attribute(client_attribute::JWKS_STRING)?).ok();
@@ -85,53 +91,84 @@ pub(crate) fn verify_by_secret(
     Ok(verified.claims)
 }
 
-/// The realm's cache generation, the URL and its source.
-///
-/// Clearing the realm's caches drops a compromised key at once. The source keeps one client's rejected fetch from being
-/// cached for another.
-pub(crate) type CacheKey = (u64, String, UrlSource);
-
-/// The cache of fetched JWK Sets.
-#[derive(Debug)]
-pub(crate) struct ClientKeys(Cache<CacheKey, (Instant, Option<Vec<VerifyingKey>>)>);
-
-impl Default for ClientKeys {
-    fn default() -> Self {
-        Self(Cache::new(MAX_CLIENTS))
+/// Whether a key set has the key `kid`, or any key if none is named.
+fn has_key(keys: &[VerifyingKey], kid: Option<&str>) -> bool {
+    match kid {
+        Some(kid) => keys.iter().any(|key| key.kid() == Some(kid)),
+        None => !keys.is_empty(),
     }
 }
 
+/// The cache of signature keys from fetched JWK Sets.
+#[derive(Debug)]
+pub(crate) struct ClientKeys(KeySets<VerifyingKey>);
+
 impl ClientKeys {
-    /// Returns the keys at a URL; `None` if there is no readable key set.
-    pub(crate) async fn fetch(
+    pub(crate) fn new(core: &Core) -> Self {
+        Self(KeySets::new(core, |body| jose::parse_jwks(str::from_utf8(body).ok()?).ok()))
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct KeySetAddress {
+    /// The realm's cache generation. Clearing the realm's caches changes it, and so drops a compromised key at once.
+    generation: u64,
+    url: String,
+    /// Keeps a fetch that the guard allowed or refused for one client from counting for another.
+    source: UrlSource,
+}
+
+/// The keys of type `K` in the JWK Sets at clients' URLs.
+#[derive(Debug)]
+pub(crate) struct KeySets<K> {
+    cache: DocumentCache<KeySetAddress, Arc<[K]>, ()>,
+    parse: fn(&[u8]) -> Option<Vec<K>>,
+}
+
+impl<K: Send + Sync + 'static> KeySets<K> {
+    /// Creates a cache. `parse` returns `None` for a response that is no JWK Set.
+    pub(crate) fn new(core: &Core, parse: fn(&[u8]) -> Option<Vec<K>>) -> Self {
+        let cluster = core.cluster.clone();
+        let cache =
+            DocumentCache::new(MAX_KEY_SETS, AGES).with_cluster_clock(move || cluster.local_view().now());
+        Self { cache, parse }
+    }
+
+    /// Returns the keys at a client's JWKS URL; `None` if there is no readable key set. They are fetched again, at a
+    /// bounded rate, if the cached ones do not `suffice`.
+    pub(crate) async fn get(
         &self,
         core: &Core,
         realm: &RealmId,
-        url: &str,
-        source: UrlSource,
-        kid: Option<&str>,
-    ) -> Option<Vec<VerifyingKey>> {
-        let cache_key = (core.caches.generation(realm), url.to_owned(), source);
-        if let Some((at, keys)) = self.0.get(&cache_key)
-            && at.elapsed() < lifespan(keys.as_deref().unwrap_or_default(), kid)
-        {
-            return keys;
-        }
-        let keys = match core.outbound.get(url, source).await {
-            Ok(body) => String::from_utf8(body).ok().and_then(|text| jose::parse_jwks(&text).ok()),
-            Err(error) => {
-                tracing::warn!(%error, "failed to fetch a client's JWK Set");
-                None
-            }
+        client: &Client,
+        suffice: impl Fn(&[K]) -> bool,
+    ) -> Option<Arc<[K]>> {
+        let address = KeySetAddress {
+            generation: core.caches.generation(realm),
+            url: client.attribute(client_attribute::JWKS_URL)?.to_owned(),
+            source: UrlSource::of_client(client),
         };
-        self.0.insert(cache_key, (Instant::now(), keys.clone()));
-        keys
-    }
-}
+        let lookup = self.cache.look_up(&address, |keys, _| CopyVerdict::sufficient_if(suffice(keys)));
+        let turn = match lookup.await {
+            DocumentLookup::Cached(keys) => return keys.ok(),
+            DocumentLookup::Due(turn) => turn,
+        };
 
-/// Returns the time for which fetched keys stay valid for a caller that needs `kid`.
-fn lifespan(keys: &[VerifyingKey], kid: Option<&str>) -> Duration {
-    if keys.iter().any(|key| kid.is_none() || key.kid() == kid) { CACHE_TTL } else { REFETCH_DELAY }
+        // A task finishes the fetch. Otherwise a caller that disconnects could keep a new key from being found.
+        let core = core.clone();
+        let parse = self.parse;
+        let fetch = async move {
+            let keys = match core.outbound.get(&address.url, address.source).await {
+                Ok(body) => parse(&body),
+                Err(error) => {
+                    tracing::warn!(%error, "failed to fetch a client's JWK Set");
+                    None
+                }
+            };
+            turn.finish(keys.map(Arc::from).ok_or(()))
+        };
+        tokio::spawn(fetch.in_current_span()).await.ok()?.ok()
+    }
 }
 
 #[cfg(test)]
@@ -139,14 +176,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn key_set_without_the_requested_kid_is_refetched_sooner() {
+    fn key_set_suffices_only_with_the_requested_kid() {
         let set = r#"{"keys":[{"kty":"OKP","crv":"Ed25519","use":"sig","kid":"old","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}"#;
         let keys = jose::parse_jwks(set).expect("the key of RFC 8037");
 
-        assert_eq!(
-            [Some("old"), None, Some("new")].map(|kid| lifespan(&keys, kid)),
-            [CACHE_TTL, CACHE_TTL, REFETCH_DELAY]
-        );
-        assert_eq!(lifespan(&[], None), REFETCH_DELAY);
+        assert_eq!([Some("old"), None, Some("new")].map(|kid| has_key(&keys, kid)), [true, true, false]);
+        assert!(!has_key(&[], None));
     }
 }

@@ -2,30 +2,22 @@
 //!
 //! The key comes from the client's JWK Set, inline or by URL. As in Keycloak, its certificate only verifies signatures.
 
-use std::time::Instant;
-
-use keyraft_core::{Core, Error, services::outbound::UrlSource};
+use keyraft_core::{Core, Error};
 use keyraft_crypto::jose::jwe::{self, EncryptionKey, JweRecipient};
 use keyraft_model::{Client, HasSettings as _, RealmId, client_attribute};
 use keyraft_realm::token_protection::{self, ProtectedContent};
-use quick_cache::sync::Cache;
 
-use crate::{
-    client_keys::{CACHE_TTL, CacheKey, MAX_CLIENTS, REFETCH_DELAY},
-    protection::Unprotected,
-};
+use crate::{client_keys::KeySets, protection::Unprotected};
 
-/// The cache of encryption keys from fetched JWK Sets, with the lifespans of [`crate::client_keys`].
+/// The cache of encryption keys from fetched JWK Sets.
 #[derive(Debug)]
-pub(crate) struct EncryptionKeys(Cache<CacheKey, (Instant, Vec<EncryptionKey>)>);
-
-impl Default for EncryptionKeys {
-    fn default() -> Self {
-        Self(Cache::new(MAX_CLIENTS))
-    }
-}
+pub(crate) struct EncryptionKeys(KeySets<EncryptionKey>);
 
 impl EncryptionKeys {
+    pub(crate) fn new(core: &Core) -> Self {
+        Self(KeySets::new(core, |body| jwe::parse_encryption_keys(&String::from_utf8_lossy(body)).ok()))
+    }
+
     /// Returns the key and algorithms for an output; `None` if the client wants it unencrypted.
     ///
     /// # Errors
@@ -41,39 +33,24 @@ impl EncryptionKeys {
             return Ok(None);
         };
         let select = |keys: &[EncryptionKey]| JweRecipient::select(keys, algorithm, encryption);
-        let missing = Unprotected::Key(output, algorithm.as_str());
-        if !client.setting(client_attribute::USE_JWKS_URL) {
-            let set = client.attribute(client_attribute::JWKS_STRING);
-            let set = set.filter(|_| client.setting(client_attribute::USE_JWKS_STRING));
-            let keys = set.and_then(|set| jwe::parse_encryption_keys(set).ok()).unwrap_or_default();
-            return select(&keys).map(Some).ok_or(missing);
-        }
-        let Some(url) = client.attribute(client_attribute::JWKS_URL) else { return Err(missing) };
-        let source = UrlSource::of_client(client);
-        let cache_key = (core.caches.generation(realm), url.to_owned(), source);
-        if let Some((at, keys)) = self.0.get(&cache_key) {
-            let found = select(&keys);
-            let lifespan = if found.is_some() { CACHE_TTL } else { REFETCH_DELAY };
-            if at.elapsed() < lifespan {
-                return found.map(Some).ok_or(missing);
-            }
-        }
-        // Boxing keeps the future of every token request small.
-        let keys = Box::pin(fetch(core, url, source)).await;
-        let found = select(&keys);
-        self.0.insert(cache_key, (Instant::now(), keys));
-        found.map(Some).ok_or(missing)
+
+        let recipient = if client.setting(client_attribute::USE_JWKS_URL) {
+            let keys = self.0.get(core, realm, client, |keys| select(keys).is_some()).await;
+            select(&keys.unwrap_or_default())
+        } else {
+            select(&inline_keys(client))
+        };
+        recipient.map(Some).ok_or(Unprotected::Key(output, algorithm.as_str()))
     }
 }
 
-async fn fetch(core: &Core, url: &str, source: UrlSource) -> Vec<EncryptionKey> {
-    match core.outbound.get(url, source).await {
-        Ok(body) => jwe::parse_encryption_keys(&String::from_utf8_lossy(&body)).unwrap_or_default(),
-        Err(error) => {
-            tracing::warn!(%error, "failed to fetch a client's JWK Set");
-            Vec::new()
-        }
+/// Returns the encryption keys of the JWK Set in a client's settings, if that is switched on.
+fn inline_keys(client: &Client) -> Vec<EncryptionKey> {
+    if !client.setting(client_attribute::USE_JWKS_STRING) {
+        return Vec::new();
     }
+    let set = client.attribute(client_attribute::JWKS_STRING).unwrap_or_default();
+    jwe::parse_encryption_keys(set).unwrap_or_default()
 }
 
 /// Encrypts a signed token if there is a recipient.

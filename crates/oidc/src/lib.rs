@@ -87,7 +87,7 @@ pub struct Oidc(ErasedArc<Services>);
 /// See [`Oidc`].
 pub struct Services {
     /// The operations on identities.
-    pub core: Core,
+    pub(crate) core: Core,
     /// The login service.
     pub login: Login,
     /// The compiled mappers.
@@ -105,12 +105,12 @@ impl Oidc {
     /// Creates the service. `login` must use the [`OpenIdConnect`] protocol.
     pub fn new(core: Core, login: Login) -> Self {
         Self(ErasedArc::new(Services {
+            client_keys: ClientKeys::new(&core),
+            encryption_keys: EncryptionKeys::new(&core),
             core,
             login,
             plans: Plans::default(),
             signatures: Signatures::default(),
-            client_keys: ClientKeys::default(),
-            encryption_keys: EncryptionKeys::default(),
             service_accounts: Cache::new(MAX_SERVICE_ACCOUNTS),
             agents: agents::AgentMemory::default(),
         }))
@@ -145,9 +145,9 @@ impl Services {
     }
 }
 
-impl AsRef<Core> for Oidc {
-    fn as_ref(&self) -> &Core {
-        &self.core
+impl AsRef<Login> for Oidc {
+    fn as_ref(&self) -> &Login {
+        &self.login
     }
 }
 

@@ -27,11 +27,11 @@ use crate::{
 /// The maximum number of providers whose state a node keeps.
 const MAX_PROVIDERS: usize = 10_000;
 
-/// This node's state of each provider, by realm, cache generation and alias.
+/// This node's state of each provider, by realm, cache generation, alias and the party that chose its URLs.
 ///
 /// Clearing the realm's caches changes the generation, and so drops a compromised key on every node.
 #[derive(Debug)]
-pub(crate) struct ProviderStates(Cache<(RealmId, u64, String), Arc<ProviderState>>);
+pub(crate) struct ProviderStates(Cache<(RealmId, u64, String, UrlSource), Arc<ProviderState>>);
 
 impl Default for ProviderStates {
     fn default() -> Self {
@@ -51,7 +51,8 @@ pub struct UpstreamConnection<'a> {
 impl<'a> UpstreamConnection<'a> {
     /// Prepares requests to an identity provider.
     pub fn new(core: &'a Core, realm: &'a RealmView, provider: &'a IdentityProvider) -> Self {
-        let key = (realm.id.clone(), core.caches.generation(&realm.id), provider.alias.clone());
+        let generation = core.caches.generation(&realm.id);
+        let key = (realm.id.clone(), generation, provider.alias.clone(), UrlSource::of_provider(provider));
         let state = core.upstreams.0.get_or_insert_with(&key, || Ok::<_, ()>(Arc::default()));
         Self::with_state(core, realm, provider, state.unwrap_or_default())
     }

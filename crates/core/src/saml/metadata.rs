@@ -1,74 +1,70 @@
 //! Fetches and caches the metadata of SAML peers, from which their certificates are renewed.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
+use keyraft_cluster::Cluster;
+use keyraft_federation::document_cache::{CopyVerdict, DocumentAges, DocumentCache, DocumentLookup, PAUSE};
 use keyraft_model::{Client, DurationMs, IdentityProvider, RealmId, UnixMs};
 use keyraft_wire::saml::metadata::{self, EntityDescriptor};
-use quick_cache::sync::Cache;
-use tokio::sync::Mutex;
 
 use super::peer_failure;
 use crate::{Core, Error, services::outbound::UrlSource};
 
 /// The maximum number of documents that a node keeps.
 const MAX_DOCUMENTS: usize = 1_000;
-/// The shortest interval between two requests for one document, so that forged messages cannot cause a flood of them.
-const MIN_INTERVAL: DurationMs = DurationMs::from_secs(10);
-/// The longest time after which a document is fetched again.
-const MAX_AGE: DurationMs = DurationMs::from_secs(24 * 3600);
-/// The age up to which a document is still used while its URL fails.
-const MAX_STALE_AGE: DurationMs = DurationMs::from_secs(48 * 3600);
 
-/// The realm, its cache generation, the URL and the party that chose it.
-type Key = (RealmId, u64, String, UrlSource);
+const AGES: DocumentAges = DocumentAges {
+    refetch_lacking_after: PAUSE,
+    refresh_after: Duration::from_hours(24),
+    retry_refresh_after: PAUSE,
+    expire_after: Duration::from_hours(48),
+};
 
-/// This node's copies, by [`Key`]. Clearing the realm's caches drops them on every node.
+type Entities = Arc<[EntityDescriptor]>;
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct MetadataKey {
+    realm: RealmId,
+    /// Clearing the realm's caches changes it, and so drops the copies on every node.
+    generation: u64,
+    url: String,
+    source: UrlSource,
+}
+
+/// This node's copies of metadata.
 #[derive(Debug)]
-pub(crate) struct MetadataCache(Cache<Key, Arc<Mutex<Entry>>>);
+pub(crate) struct MetadataCache(DocumentCache<MetadataKey, Entities, String>);
 
-impl Default for MetadataCache {
-    fn default() -> Self {
-        Self(Cache::new(MAX_DOCUMENTS))
+impl MetadataCache {
+    pub(crate) fn new(cluster: Cluster) -> Self {
+        Self(DocumentCache::new(MAX_DOCUMENTS, AGES).with_cluster_clock(move || cluster.local_view().now()))
     }
 }
 
-#[derive(Debug, Default)]
-struct Entry {
-    entities: Option<Arc<[EntityDescriptor]>>,
-    fetched: UnixMs,
-    attempted: UnixMs,
-    /// The reason why the last attempt failed.
-    failure: String,
+/// Judges a copy by its own `cacheDuration` and `validUntil`. `configured` overrides the former.
+fn judge(
+    entities: &[EntityDescriptor],
+    age: Duration,
+    configured: Option<DurationMs>,
+    now: UnixMs,
+) -> CopyVerdict {
+    if entities.iter().any(|entity| is_expired(entity, now)) {
+        return CopyVerdict::Lacking;
+    }
+
+    let published =
+        entities.iter().filter_map(|entity| entity.cache_seconds).min().map(DurationMs::from_secs);
+    match configured.or(published) {
+        Some(cache_duration) if age >= cache_duration.to_std() => CopyVerdict::Lacking,
+        _ => CopyVerdict::Sufficient,
+    }
 }
 
-impl Entry {
-    fn is_due(&self, freshness: MetadataFreshness, now: UnixMs) -> bool {
-        let may_ask = now.since(self.attempted) >= MIN_INTERVAL;
-        match (freshness, &self.entities) {
-            (MetadataFreshness::Reloaded, _) => true,
-            (MetadataFreshness::AfterFailure, _) | (_, None) => may_ask,
-            (MetadataFreshness::Cached(configured), Some(entities)) => {
-                let own = entities
-                    .iter()
-                    .filter_map(|entity| entity.cache_seconds)
-                    .min()
-                    .map(DurationMs::from_secs);
-                let age = configured.or(own).map_or(MAX_AGE, |age| age.min(MAX_AGE));
-                may_ask
-                    && (now.since(self.fetched) >= age
-                        || entities.iter().any(|entity| is_expired(entity, now)))
-            }
-        }
+fn without_expired(entities: Entities, now: UnixMs) -> Entities {
+    if entities.iter().any(|entity| is_expired(entity, now)) {
+        return entities.iter().filter(|entity| !is_expired(entity, now)).cloned().collect();
     }
-
-    fn usable(&self, now: UnixMs) -> Result<Arc<[EntityDescriptor]>, Error> {
-        let entities = self.entities.as_ref().filter(|_| now.since(self.fetched) < MAX_STALE_AGE);
-        let entities = entities.ok_or_else(|| peer_failure(&self.failure))?;
-        if entities.iter().any(|entity| is_expired(entity, now)) {
-            return Ok(entities.iter().filter(|entity| !is_expired(entity, now)).cloned().collect());
-        }
-        Ok(Arc::clone(entities))
-    }
+    entities
 }
 
 fn is_expired(entity: &EntityDescriptor, now: UnixMs) -> bool {
@@ -122,27 +118,41 @@ impl Core {
         source: UrlSource,
         freshness: MetadataFreshness,
     ) -> Result<Arc<[EntityDescriptor]>, Error> {
-        let key = (realm.clone(), self.caches.generation(realm), url.to_owned(), source);
-        let entry =
-            self.saml_metadata.0.get_or_insert_with(&key, || Ok::<_, ()>(Arc::default())).unwrap_or_default();
-        // Concurrent callers wait for one request.
-        let mut entry = entry.lock().await;
-        let now = self.cluster.local_view().now();
-        if entry.is_due(freshness, now) {
-            let body = self.outbound.get(url, source).await.map_err(|error| error.to_string());
-            entry.attempted = now;
-            match body.and_then(|body| metadata::read(&body).map_err(|error| error.to_string())) {
-                Ok(entities) => (entry.entities, entry.fetched) = (Some(entities.into()), now),
-                Err(reason) => {
-                    tracing::warn!(%realm, reason, "failed to fetch SAML metadata");
-                    entry.failure = reason;
-                    if freshness == MetadataFreshness::Reloaded {
-                        return Err(peer_failure(&entry.failure));
-                    }
-                }
+        let generation = self.caches.generation(realm);
+        let key = MetadataKey { realm: realm.clone(), generation, url: url.to_owned(), source };
+        let cache = &self.saml_metadata.0;
+        let now = || self.cluster.local_view().now();
+
+        let lookup = match freshness {
+            MetadataFreshness::Cached(configured) => {
+                cache.look_up(&key, |entities, age| judge(entities, age, configured, now())).await
             }
+            MetadataFreshness::AfterFailure => cache.look_up(&key, |_, _| CopyVerdict::Lacking).await,
+            MetadataFreshness::Reloaded => DocumentLookup::Due(cache.reload(&key).await),
+        };
+
+        let entities = match lookup {
+            DocumentLookup::Cached(result) => result,
+            DocumentLookup::Due(turn) => {
+                let fetched = self.fetch_metadata(&key).await;
+                let fetched_or_kept = turn.finish(fetched.clone());
+                // An administrator is told of the failure, although logins continue with the old copy.
+                if freshness == MetadataFreshness::Reloaded { fetched } else { fetched_or_kept }
+            }
+        };
+        let entities = entities.map_err(|reason| peer_failure(&reason))?;
+        Ok(without_expired(entities, now()))
+    }
+
+    async fn fetch_metadata(&self, key: &MetadataKey) -> Result<Entities, String> {
+        let entities = match self.outbound.get(&key.url, key.source).await {
+            Ok(body) => metadata::read(&body).map_err(|error| error.to_string()),
+            Err(error) => Err(error.to_string()),
+        };
+        if let Err(reason) = &entities {
+            tracing::warn!(realm = %key.realm, reason, "failed to fetch SAML metadata");
         }
-        entry.usable(now)
+        entities.map(Entities::from)
     }
 }
 
@@ -150,29 +160,30 @@ impl Core {
 mod tests {
     use super::*;
 
+    fn entities() -> Entities {
+        let valid_until = Some(UnixMs::from_secs(3_000));
+        [EntityDescriptor { cache_seconds: Some(600), valid_until, ..EntityDescriptor::default() }].into()
+    }
+
     #[test]
-    fn metadata_is_renewed_when_it_is_old_or_suspect_but_not_in_a_flood() {
-        let at = |secs: i64| UnixMs::from_secs(1_000_000 + secs);
-        let entity = EntityDescriptor {
-            cache_seconds: Some(600),
-            valid_until: Some(at(3_000)),
-            ..EntityDescriptor::default()
-        };
-        let entry =
-            Entry { entities: Some([entity].into()), fetched: at(0), attempted: at(0), ..Entry::default() };
-        let hourly = MetadataFreshness::Cached(Some(DurationMs::from_secs(3_600)));
-        for (freshness, due) in
-            [(MetadataFreshness::AfterFailure, 10), (MetadataFreshness::Cached(None), 600), (hourly, 3_000)]
-        {
-            assert!(
-                !entry.is_due(freshness, at(due - 1)) && entry.is_due(freshness, at(due)),
-                "{freshness:?}"
-            );
+    fn metadata_is_renewed_after_its_cache_duration_or_at_its_expiry() {
+        let hourly = Some(DurationMs::from_secs(3_600));
+
+        for (configured, seconds, expected) in [
+            (None, 599_u32, CopyVerdict::Sufficient),
+            (None, 600, CopyVerdict::Lacking),
+            (hourly, 2_999, CopyVerdict::Sufficient),
+            (hourly, 3_000, CopyVerdict::Lacking),
+        ] {
+            let age = Duration::from_secs(seconds.into());
+            let now = UnixMs::from_secs(seconds.into());
+            assert_eq!(judge(&entities(), age, configured, now), expected, "{configured:?} at {seconds}");
         }
-        assert_eq!(
-            [2_999, 3_000].map(|secs| entry.usable(at(secs)).ok().map(|all| all.len())),
-            [Some(1), Some(0)]
-        );
-        assert!(entry.usable(at(48 * 3_600)).is_err());
+    }
+
+    #[test]
+    fn expired_entity_is_left_out_of_the_metadata() {
+        assert_eq!(without_expired(entities(), UnixMs::from_secs(2_999)).len(), 1);
+        assert_eq!(without_expired(entities(), UnixMs::from_secs(3_000)).len(), 0);
     }
 }

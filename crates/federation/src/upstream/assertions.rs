@@ -57,8 +57,7 @@ impl<'a> Upstream<'a> {
     /// Drops the cached keys of assertions and fetches them again. Returns whether they have a URL and it answered.
     pub async fn reload_assertion_keys(&self) -> bool {
         let Ok(Some(url)) = self.key_url() else { return false };
-        self.state.keys.clear().await;
-        self.state.keys.get(&url, |_| true, self.published_keys(&url)).await.is_ok()
+        self.state.keys.replace(&url, self.published_keys(&url)).await.is_ok()
     }
 
     /// Returns the URL that leads to the keys; `None` if they are in the settings.

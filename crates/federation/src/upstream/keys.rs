@@ -91,8 +91,7 @@ impl Upstream<'_> {
         let Ok(KeySource::Url(url)) = KeySource::of(self.kind, self.settings, &endpoints) else {
             return false;
         };
-        self.state.keys.clear().await;
-        self.state.keys.get(url, |_| true, self.fetch_keys(url)).await.is_ok()
+        self.state.keys.replace(url, self.fetch_keys(url)).await.is_ok()
     }
 
     pub(super) async fn fetch_keys(&self, url: &Url) -> Result<Arc<[VerifyingKey]>, UpstreamError> {

@@ -2,6 +2,7 @@
 
 mod diagnosis;
 mod entra;
+mod id_token;
 mod keys;
 mod logout;
 mod openid;

@@ -10,8 +10,8 @@ use tokio::sync::Semaphore;
 use url::Url;
 
 use super::{
-    HttpRequest, HttpResponse, Upstream, UpstreamError, UrlOrigin, cache::Cached, endpoints::Endpoints,
-    invalid,
+    HttpRequest, HttpResponse, Upstream, UpstreamError, UrlOrigin, documents::ProviderDocument,
+    endpoints::Endpoints, invalid,
 };
 
 /// The maximum number of concurrent requests from this node to one provider.
@@ -25,13 +25,17 @@ const MAX_INFLATED: u64 = 256 * 1024;
 #[derive(Debug)]
 pub struct ProviderState {
     requests: Semaphore,
-    pub(super) keys: Cached<Arc<[VerifyingKey]>>,
-    pub(super) metadata: Cached<Endpoints>,
+    pub(super) keys: ProviderDocument<Arc<[VerifyingKey]>>,
+    pub(super) metadata: ProviderDocument<Endpoints>,
 }
 
 impl Default for ProviderState {
     fn default() -> Self {
-        Self { requests: Semaphore::new(MAX_REQUESTS), keys: Cached::default(), metadata: Cached::default() }
+        Self {
+            requests: Semaphore::new(MAX_REQUESTS),
+            keys: ProviderDocument::default(),
+            metadata: ProviderDocument::default(),
+        }
     }
 }
 

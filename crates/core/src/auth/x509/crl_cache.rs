@@ -3,13 +3,14 @@
 use std::{
     path::{Component, Path, PathBuf},
     sync::{Arc, OnceLock},
-    time::SystemTime,
+    time::{Duration, SystemTime},
 };
 
+use keyraft_cluster::Cluster;
 use keyraft_crypto::pkix::crl::Crl;
-use keyraft_model::{DurationMs, RealmId, UnixMs};
-use quick_cache::sync::Cache;
-use tokio::{io::AsyncReadExt as _, sync::Mutex};
+use keyraft_federation::document_cache::{CopyVerdict, DocumentAges, DocumentCache, DocumentLookup, PAUSE};
+use keyraft_model::{RealmId, UnixMs};
+use tokio::io::AsyncReadExt as _;
 
 use crate::{
     Core,
@@ -20,10 +21,16 @@ use crate::{
 const MAX_LISTS: usize = 128;
 /// The maximum size of a list.
 const MAX_BYTES: usize = 32 << 20;
-/// The shortest interval between two requests for one list.
-const MIN_INTERVAL: DurationMs = DurationMs::from_secs(10);
-/// The longest time after which a list is loaded again. A CA may publish a revocation before the next update is due.
-const MAX_AGE: DurationMs = DurationMs::from_secs(300);
+
+const AGES: DocumentAges = DocumentAges {
+    refetch_lacking_after: PAUSE,
+    // A CA may publish a revocation before the next update is due.
+    refresh_after: Duration::from_mins(5),
+    // A download may take 30 seconds, and logins wait for it.
+    retry_refresh_after: Duration::from_mins(5),
+    // The authenticator's settings decide whether a list is accepted after its `nextUpdate`.
+    expire_after: Duration::MAX,
+};
 
 static FOLDER: OnceLock<PathBuf> = OnceLock::new();
 
@@ -32,39 +39,46 @@ pub fn set_crl_folder(folder: PathBuf) {
     FOLDER.get_or_init(|| folder);
 }
 
-/// The realm, its cache generation and the location.
-type Key = (RealmId, u64, String);
+/// The key of a list. It has no [`UrlSource`], because all lists are fetched with the same one.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct CrlKey {
+    realm: RealmId,
+    /// Clearing the realm's caches changes it, and so drops the copies on every node.
+    generation: u64,
+    location: String,
+}
 
-/// The size and modification time of a file.
-type Version = (u64, Option<SystemTime>);
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct FileVersion {
+    size: u64,
+    modified: Option<SystemTime>,
+}
 
-/// This node's copies, by [`Key`]. Clearing the realm's caches drops them on every node.
+/// The content of a location.
+#[derive(Clone)]
+struct LoadedCrl {
+    /// The list, or the reason why this version of the file has none.
+    crl: Result<Arc<Crl>, String>,
+    /// `None` for a URL.
+    version: Option<FileVersion>,
+}
+
+impl LoadedCrl {
+    fn judge(&self, current_version: Option<FileVersion>, now: UnixMs) -> CopyVerdict {
+        if self.version != current_version {
+            return CopyVerdict::Replaced;
+        }
+        CopyVerdict::sufficient_if(self.crl.as_ref().is_ok_and(|crl| !crl.is_outdated(now.secs())))
+    }
+}
+
+/// This node's copies of revocation lists.
 #[derive(Debug)]
-pub(crate) struct CrlCache(Cache<Key, Arc<Mutex<Entry>>>);
+pub(crate) struct CrlCache(DocumentCache<CrlKey, LoadedCrl, String>);
 
-impl Default for CrlCache {
-    fn default() -> Self {
-        Self(Cache::new(MAX_LISTS))
-    }
-}
-
-#[derive(Debug, Default)]
-struct Entry {
-    crl: Option<Arc<Crl>>,
-    version: Option<Version>,
-    attempted: UnixMs,
-    /// The reason why the last attempt failed; empty if it succeeded.
-    failure: String,
-}
-
-impl Entry {
-    fn result(&self) -> Result<Arc<Crl>, String> {
-        self.crl.clone().ok_or_else(|| self.failure.clone())
-    }
-
-    fn is_due(&self, now: UnixMs) -> bool {
-        let is_current = self.crl.as_ref().is_some_and(|crl| !crl.is_outdated(now.secs()));
-        now.since(self.attempted) >= if is_current { MAX_AGE } else { MIN_INTERVAL }
+impl CrlCache {
+    pub(crate) fn new(cluster: Cluster) -> Self {
+        Self(DocumentCache::new(MAX_LISTS, AGES).with_cluster_clock(move || cluster.local_view().now()))
     }
 }
 
@@ -86,10 +100,10 @@ fn file_of(location: &str) -> Result<PathBuf, String> {
     Ok(FOLDER.get().ok_or("is in no configuration folder")?.join(path))
 }
 
-async fn version_of(path: &Path) -> Result<Version, String> {
+async fn version_of(path: &Path) -> Result<FileVersion, String> {
     let metadata = tokio::fs::metadata(path).await.ok().filter(std::fs::Metadata::is_file);
     let metadata = metadata.ok_or("is not a file in the configuration folder")?;
-    Ok((metadata.len(), metadata.modified().ok()))
+    Ok(FileVersion { size: metadata.len(), modified: metadata.modified().ok() })
 }
 
 async fn read(path: &Path) -> std::io::Result<Vec<u8>> {
@@ -102,38 +116,37 @@ impl Core {
     /// Returns the list at a URL or path, or the last copy if its URL fails. The error completes "the CRL …".
     pub(super) async fn crl(&self, realm: &RealmId, location: &str) -> Result<Arc<Crl>, String> {
         let file = if is_http(location) { None } else { Some(file_of(location)?) };
-        let key = (realm.clone(), self.caches.generation(realm), location.to_owned());
-        let entry = self.crls.0.get_or_insert_with(&key, || Ok::<_, ()>(Arc::default())).unwrap_or_default();
-        // Concurrent callers wait for one request.
-        let mut entry = entry.lock_owned().await;
         let version = match &file {
             Some(path) => Some(version_of(path).await?),
             None => None,
         };
-        if entry.version != version || entry.is_due(self.cluster.local_view().now()) {
-            let core = self.clone();
-            let realm = realm.clone();
-            let location = location.to_owned();
-            // A task outlives a caller that gives up. Otherwise each waiting caller would begin a slow request anew.
-            let reload = tokio::spawn(async move {
-                let loaded = core.load_crl(&location, file.as_deref()).await;
-                (entry.version, entry.attempted) = (version, core.cluster.local_view().now());
-                match loaded {
-                    Ok(crl) => (entry.crl, entry.failure) = (Some(Arc::new(crl)), String::new()),
-                    Err(reason) => {
-                        tracing::warn!(%realm, %location, "failed to load a CRL: it {reason}");
-                        entry.failure = reason;
-                        // The copy of a file that was replaced lacks the new revocations.
-                        if file.is_some() {
-                            entry.crl = None;
-                        }
-                    }
-                }
-                entry.result()
-            });
-            return reload.await.map_err(|_| "cannot be loaded".to_owned())?;
-        }
-        entry.result()
+
+        let generation = self.caches.generation(realm);
+        let key = CrlKey { realm: realm.clone(), generation, location: location.to_owned() };
+        let lookup =
+            self.crls.0.look_up(&key, |copy, _| copy.judge(version, self.cluster.local_view().now()));
+        let turn = match lookup.await {
+            DocumentLookup::Cached(loaded) => return loaded?.crl,
+            DocumentLookup::Due(turn) => turn,
+        };
+
+        // A task outlives a caller that gives up. Otherwise each waiting caller would begin a slow request anew.
+        let core = self.clone();
+        let reload = tokio::spawn(async move {
+            let CrlKey { realm, location, .. } = key;
+            let crl = core.load_crl(&location, file.as_deref()).await.map(Arc::new);
+            if let Err(reason) = &crl {
+                tracing::warn!(%realm, %location, "failed to load a CRL: it {reason}");
+            }
+
+            match crl {
+                Err(reason) if file.is_none() => turn.finish(Err(reason)),
+                // A file's error replaces the copy too, because the copy of a replaced file lacks the new revocations.
+                crl => turn.finish(Ok(LoadedCrl { crl, version })),
+            }
+        });
+        let loaded = reload.await.map_err(|_| "cannot be loaded".to_owned())?;
+        loaded?.crl
     }
 
     async fn load_crl(&self, location: &str, file: Option<&Path>) -> Result<Crl, String> {

@@ -5,9 +5,9 @@ use keyraft_crypto::encoding::{base64, from_base64url};
 use tokio::time::advance;
 
 use super::*;
-use crate::upstream::{
-    cache::{FRESH, PAUSE, USABLE},
-    transport::MAX_REQUESTS,
+use crate::{
+    document_cache::PAUSE,
+    upstream::{documents::AGES, transport::MAX_REQUESTS},
 };
 
 #[tokio::test]
@@ -83,7 +83,7 @@ async fn withdrawn_key_is_dropped_when_the_set_ages_or_is_reloaded() {
         if is_reloaded {
             assert!(mock.client().reload_keys().await);
         } else {
-            advance(FRESH).await;
+            advance(AGES.refresh_after).await;
         }
         assert_refused(mock.redeem().await, "Invalid", "no key fits");
     }
@@ -95,16 +95,30 @@ async fn cached_keys_outlast_a_short_outage_but_not_a_new_url() {
     mock.redeem().await.unwrap();
     mock.status(JWKS, 503, &json!({}));
 
-    advance(FRESH).await;
+    advance(AGES.refresh_after).await;
     assert!(mock.redeem().await.is_ok() && mock.redeem().await.is_ok());
     assert_eq!(mock.requests(JWKS).len(), 2);
-    advance(USABLE).await;
+    advance(AGES.expire_after).await;
     assert_refused(mock.redeem().await, "Unreachable", "status 503");
 
     advance(PAUSE).await;
     mock.json(JWKS, &key_set(&[&KEY])).redeem().await.unwrap();
     mock.provider.config.as_mut().unwrap().insert("jwksUrl".into(), "https://op.test/new".into());
     assert_refused(mock.redeem().await, "Unreachable", "the JWKS URL");
+}
+
+#[tokio::test]
+async fn keys_of_a_new_url_are_cached_and_replace_the_old_ones() {
+    const NEW: &str = "https://op.test/new";
+    let mut mock = Mock::oidc(&json!({}));
+    mock.json(NEW, &key_set(&[&KEY]));
+
+    for url in [JWKS, NEW, NEW, NEW, JWKS] {
+        mock.provider.config.as_mut().unwrap().insert("jwksUrl".into(), url.into());
+        mock.redeem().await.unwrap();
+    }
+
+    assert_eq!([JWKS, NEW].map(|url| mock.requests(url).len()), [2, 1]);
 }
 
 #[tokio::test(start_paused = true)]
