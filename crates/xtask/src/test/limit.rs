@@ -2,6 +2,8 @@
 
 use std::{
     collections::BTreeMap,
+    env,
+    ffi::OsStr,
     fs,
     process::Command,
     sync::mpsc::{self, RecvTimeoutError, Sender},
@@ -25,9 +27,7 @@ pub(crate) struct Watchdog {
 impl Watchdog {
     /// Starts watching the process of a command and all its descendants.
     pub(crate) fn start(command: &Command, process: u32) -> Self {
-        let own = command.get_envs().find(|(name, _)| *name == WAIT).and_then(|(_, value)| value);
-        let wait = own.and_then(|seconds| seconds.to_str()?.parse().ok()).unwrap_or(DEFAULT_WAIT);
-        let limit = Duration::from_secs(WAITS * wait.max(DEFAULT_WAIT));
+        let limit = limit(command, env::var_os(WAIT).as_deref());
         let (ended, end) = mpsc::channel();
         let watcher = thread::spawn(move || {
             let late = end.recv_timeout(limit) == Err(RecvTimeoutError::Timeout);
@@ -45,6 +45,14 @@ impl Watchdog {
         let late = self.watcher.join().unwrap_or_default();
         late.then(|| format!("killed after {} minutes", self.limit.as_secs() / 60))
     }
+}
+
+/// Returns the time limit of a command. It grows with the command's own value of [`WAIT`], or else with the inherited one.
+fn limit(command: &Command, inherited_wait: Option<&OsStr>) -> Duration {
+    let own_wait = command.get_envs().find(|(name, _)| *name == WAIT).and_then(|(_, value)| value);
+    let wait = own_wait.or(inherited_wait).and_then(|seconds| seconds.to_str()?.parse().ok());
+
+    Duration::from_secs(WAITS * wait.unwrap_or(DEFAULT_WAIT).max(DEFAULT_WAIT))
 }
 
 /// Returns the parent of every process, if `/proc` is available.
@@ -86,6 +94,21 @@ mod tests {
         let parents = BTreeMap::from([(2, 1), (3, 1), (4, 2), (5, 4), (6, 3)]);
 
         assert_eq!(process_tree(2, &parents), [2, 4, 5]);
+    }
+
+    #[test]
+    fn limit_grows_with_the_wait_of_the_tests_and_is_at_least_forty_minutes() {
+        for (own_wait, inherited_wait, minutes) in [
+            (None, None, 40),
+            (None, Some("240"), 160),
+            (None, Some("5"), 40),
+            (Some("420"), Some("240"), 280),
+        ] {
+            let mut command = Command::new("true");
+            command.envs(own_wait.map(|seconds| (WAIT, seconds)));
+
+            assert_eq!(limit(&command, inherited_wait.map(OsStr::new)), Duration::from_mins(minutes));
+        }
     }
 
     #[test]
