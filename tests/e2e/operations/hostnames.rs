@@ -13,6 +13,8 @@ use crate::support::shop::{Shop, parameter};
 const NAME: &str = "https://sso.example.com";
 const MASTER_KEY: &str = "3q2+796tvu/erb7v3q2+796tvu/erb7v3q2+796tvu8=";
 const PASSWORD: &str = "4fT0v9zLk2QmXw7R";
+/// The addresses from which the tests connect.
+const LOOPBACK: &str = "127.0.0.0/8,::1";
 
 /// A server as in production, behind a proxy that it trusts or not.
 async fn production(more: &[(&str, &str)]) -> Result<Keyraft> {
@@ -174,15 +176,41 @@ async fn generated_urls_ignore_spoofed_host_headers() -> Result<()> {
 
 #[tokio::test]
 async fn proxy_headers_are_accepted_only_from_trusted_addresses() -> Result<()> {
-    let proxy = ("KC_PROXY_HEADERS", "xforwarded");
-    let stranger = production(&[proxy, ("KC_PROXY_TRUSTED_ADDRESSES", "10.0.0.0/8")]).await?;
-    let trusted = production(&[proxy, ("KC_PROXY_TRUSTED_ADDRESSES", "127.0.0.0/8,::1")]).await?;
+    // The test connects from a loopback address, so only the first server takes it for its proxy.
+    for (trusted_addresses, expected_issuer) in [
+        (LOOPBACK, "https://forwarded.example/realms/master"),
+        ("10.0.0.0/8", "http://direct.example/realms/master"),
+    ] {
+        // A configured hostname would hide the headers' effect, so the server takes its name from the request.
+        let keyraft = production(&[
+            ("KC_HOSTNAME", ""),
+            ("KC_HOSTNAME_STRICT", "false"),
+            ("KC_PROXY_HEADERS", "xforwarded"),
+            ("KC_PROXY_TRUSTED_ADDRESSES", trusted_addresses),
+        ])
+        .await?;
 
-    // Even a trusted proxy cannot override a configured hostname.
-    for keyraft in [&stranger, &trusted] {
-        let all = every_address(keyraft, "master").await?;
-        assert!(foreign(&all).is_empty(), "{:#?}", foreign(&all));
+        let request = keyraft
+            .http()
+            .get(format!("{}/realms/master/.well-known/openid-configuration", keyraft.url()))
+            .header("host", "direct.example")
+            .header("x-forwarded-host", "forwarded.example")
+            .header("x-forwarded-proto", "https");
+        let discovery: Value = request.send().await?.json().await?;
+
+        assert_eq!(discovery["issuer"], expected_issuer, "trusting {trusted_addresses}: {discovery}");
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn trusted_proxy_cannot_override_a_configured_hostname() -> Result<()> {
+    let keyraft =
+        production(&[("KC_PROXY_HEADERS", "xforwarded"), ("KC_PROXY_TRUSTED_ADDRESSES", LOOPBACK)]).await?;
+
+    let all = every_address(&keyraft, "master").await?;
+
+    assert!(foreign(&all).is_empty(), "{:#?}", foreign(&all));
     Ok(())
 }
 
