@@ -319,6 +319,11 @@ async fn single_use_and_revocation_hold_under_concurrency_across_nodes() -> Resu
     over_everywhere(&nodes).await?;
     pushed_request_yields_one_code(&nodes).await?;
     super::saml_names::first_logins_get_one_persistent_name(&nodes).await?;
-    taken_once(&mut nodes, false).await?;
     taken_once(&mut nodes, true).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn code_and_refresh_token_are_used_once_across_nodes() -> Result<()> {
+    let Some(mut nodes) = three().await? else { return Ok(()) };
+    taken_once(&mut nodes, false).await
 }
