@@ -14,9 +14,18 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - run: docker build --tag keyraft-ci - <.ci/Dockerfile
+      - id: image
+        uses: ./.github/actions/ci-image
       # On Debian and as root, .ci/run installs the programs that the tests need.
-      - run: docker run --rm --init --shm-size=1g --env CI --volume "$PWD:/src" keyraft-ci bash .ci/run
+      - run: .ci/docker-run keyraft-ci bash .ci/run
+      - name: Take the build cache over from the container's root
+        run: sudo chown -R "$USER" ~/.cache/keyraft-ci-docker
+      # Every branch can read the caches of main. Those of pull requests would only push them out of the repository's quota.
+      - if: github.ref == 'refs/heads/main' && steps.image.outputs.cache-hit != 'true'
+        uses: actions/cache/save@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
+        with:
+          path: ~/.cache/keyraft-ci-docker
+          key: ${{ steps.image.outputs.cache-key }}

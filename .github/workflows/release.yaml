@@ -20,12 +20,16 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yaml
 
+  nightly:
+    uses: ./.github/workflows/nightly.yaml
+
   advisories:
     uses: ./.github/workflows/advisories.yaml
 
   # The image's build runs `cargo xtask dist`, so the archive and both images hold the same binary.
+  # It uses no build cache, so that nothing that another job wrote can get into a release.
   build:
-    needs: [ci, advisories]
+    needs: [ci, nightly, advisories]
     strategy:
       matrix:
         include:
@@ -36,7 +40,7 @@ jobs:
       contents: read
       packages: write
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - name: Build
@@ -61,7 +65,7 @@ jobs:
           docker tag keyraft-keycloak "$repository:$KEYCLOAK_TAG_PREFIX$tag"
           docker push "$repository:$tag"
           docker push "$repository:$KEYCLOAK_TAG_PREFIX$tag"
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with:
           name: ${{ matrix.architecture }}
           path: dist
@@ -75,10 +79,10 @@ jobs:
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v7
+      - uses: actions/download-artifact@9000827ccba6bdab643e8b6fd33ac0654aef8333 # v8.0.2
         with:
           path: dist
           merge-multiple: true

@@ -10,6 +10,8 @@ mod scenarios;
 mod suites;
 mod summary;
 mod tiers;
+#[cfg(test)]
+mod workflows;
 
 use std::time::Instant;
 
