@@ -2,7 +2,7 @@
 
 #![no_main]
 
-#[path = "../../crates/console/src/spreadsheet/csv.rs"]
+#[path = "../../crates/spreadsheet/src/csv.rs"]
 mod csv;
 #[path = "../../crates/web/src"]
 mod web {
@@ -12,7 +12,7 @@ mod web {
 mod message_format;
 #[path = "../../crates/web/src/messages/properties.rs"]
 mod properties;
-#[path = "../../crates/console/src/spreadsheet/records.rs"]
+#[path = "../../crates/spreadsheet/src/records.rs"]
 mod records;
 
 use std::collections::BTreeMap;

@@ -5,4 +5,3 @@
 
 pub mod admin;
 pub mod manual;
-pub mod spreadsheet;

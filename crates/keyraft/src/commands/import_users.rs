@@ -9,12 +9,10 @@ use std::{path::Path, time::SystemTime};
 
 use anyhow::{Context as _, bail, ensure};
 use keyraft_apply::admin_client::AdminClient;
-use keyraft_console::spreadsheet::{
-    self, FirebaseHashing, Grants, MAX_BYTES, Sheet, SheetFormat, SheetMapping, report,
-};
 use keyraft_management::user_jobs::{ExistingUserPolicy, ImportRow, JobAction, JobState, UserJob};
 use keyraft_model::{UnixMs, user_attribute::LOCALE};
 use keyraft_realm::{representation::passwords::PasswordKind, user_profile::UserProfile};
+use keyraft_spreadsheet::{FirebaseHashing, Grants, MAX_BYTES, Sheet, SheetFormat, SheetMapping, report};
 use serde_json::json;
 use tokio::{fs, io::AsyncReadExt as _};
 
@@ -83,7 +81,9 @@ async fn import(server: &mut AdminClient, sheet: &Sheet, options: &ImportUsers) 
     }
     let action = JobAction::Import {
         existing: if options.update { ExistingUserPolicy::Update } else { ExistingUserPolicy::Skip },
-        invitation: options.invite.then(|| spreadsheet::invitation(options.invite_lifespan.map(i64::from))),
+        invitation: options
+            .invite
+            .then(|| keyraft_spreadsheet::invitation(options.invite_lifespan.map(i64::from))),
     };
     let label = options.file.file_name().unwrap_or_default().to_string_lossy();
     let dry_run = options.dry_run || !options.skip_invalid_rows;

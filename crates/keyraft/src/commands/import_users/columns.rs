@@ -1,8 +1,8 @@
 //! Decides the meaning of each column, by `--map` and by its heading.
 
 use anyhow::{Context as _, ensure};
-use keyraft_console::spreadsheet::{ColumnTarget, FirebaseHashing, Sheet, Suggestion};
 use keyraft_realm::user_profile::UserProfile;
+use keyraft_spreadsheet::{ColumnTarget, FirebaseHashing, Sheet, Suggestion};
 
 use crate::cli::{import_users::ImportUsers, print_error};
 

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use http::StatusCode;
 use keyraft_apply::admin_client::{AdminClient, has_status, segment};
-use keyraft_console::spreadsheet::report;
 use keyraft_management::user_jobs::{JobState, RowResult, UserJob};
+use keyraft_spreadsheet::report;
 use keyraft_transfer::progress::Stage;
 
 use crate::{

@@ -9,7 +9,7 @@ use keyraft_realm::representation::passwords::PasswordKind;
 use serde_json::Value;
 
 use super::Row;
-use crate::spreadsheet::{
+use crate::{
     VALUE_SEPARATOR,
     end_date::{self, BareDay},
     quoted,

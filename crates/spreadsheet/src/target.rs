@@ -164,7 +164,7 @@ impl ColumnTarget {
     }
 
     /// Returns the field that a heading names in every realm.
-    pub(crate) fn of_common_heading(heading: &str) -> Option<Self> {
+    pub fn of_common_heading(heading: &str) -> Option<Self> {
         let folded = fold(heading);
         Self::FIELDS.into_iter().find(|field| field.is_called(&folded))
     }

@@ -7,7 +7,7 @@ use keyraft_crypto::{
 use serde_json::{Value, json};
 
 use super::{SAMPLES, profile, read, sample};
-use crate::spreadsheet::{Sheet, SheetFormat, Suggestion};
+use crate::{Sheet, SheetFormat, Suggestion};
 
 fn sheet(file: impl AsRef<[u8]>) -> Sheet {
     Sheet::read(file.as_ref(), &SheetFormat::default()).unwrap()

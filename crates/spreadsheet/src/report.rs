@@ -1,6 +1,7 @@
 //! Words the results of a user job, for the console and the command line.
 
 use keyraft_management::user_jobs::{ExistingUserPolicy, JobAction, Problem, RowOutcome, RowResult, UserJob};
+use keyraft_model::number_format::with_separators;
 use keyraft_realm::representation::passwords::PasswordKind;
 
 use super::csv;
@@ -8,7 +9,7 @@ use super::csv;
 /// The number of results that one request reads.
 pub const BATCH: u16 = 1_000;
 /// The number of names that a sentence lists.
-pub(crate) const LISTED: usize = 20;
+pub const LISTED: usize = 20;
 
 /// Returns the name of an outcome in a job, such as "Created" or "To create".
 pub fn outcome_name(job: &UserJob, outcome: RowOutcome) -> &'static str {
@@ -35,9 +36,8 @@ pub fn outcomes(job: &UserJob) -> impl Iterator<Item = (RowOutcome, u32)> {
 
 /// Returns the counts in words, such as "198 created, 2 failed".
 pub fn summary(job: &UserJob) -> String {
-    let part = |(outcome, rows)| {
-        format!("{} {}", crate::admin::number(rows), outcome_name(job, outcome).to_lowercase())
-    };
+    let part =
+        |(outcome, rows)| format!("{} {}", with_separators(rows), outcome_name(job, outcome).to_lowercase());
     let parts: Vec<_> = outcomes(job).map(part).collect();
     if parts.is_empty() { "No results".to_owned() } else { parts.join(", ") }
 }
@@ -52,7 +52,7 @@ pub fn passwords(job: &UserJob) -> Option<String> {
         (counts.unsupported_hashes, "hashed in an unsupported way"),
     ];
     let found = kinds.into_iter().filter(|(rows, _)| *rows > 0);
-    let parts: Vec<_> = found.map(|(rows, kind)| format!("{} {kind}", crate::admin::number(rows))).collect();
+    let parts: Vec<_> = found.map(|(rows, kind)| format!("{} {kind}", with_separators(rows))).collect();
     Some(format!("Passwords: {}.", parts.join(", ")))
 }
 
@@ -80,7 +80,7 @@ pub fn new_groups(job: &UserJob) -> Option<String> {
 }
 
 /// Lists the first names.
-pub(crate) fn listed(names: &[String]) -> String {
+pub fn listed(names: &[String]) -> String {
     let first: Vec<_> = names.iter().take(LISTED).map(|name| super::excerpt(name)).collect();
     first.join(", ") + if names.len() > LISTED { " and others" } else { "" }
 }

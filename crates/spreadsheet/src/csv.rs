@@ -7,7 +7,7 @@ const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠
 ///
 /// Every cell is quoted, so that a semicolon or a tab cannot start a new cell in a spreadsheet
 /// that splits on them too. A cell that could run as a formula gets a leading apostrophe.
-pub(crate) fn line<'a>(cells: impl IntoIterator<Item = &'a str>) -> String {
+pub fn line<'a>(cells: impl IntoIterator<Item = &'a str>) -> String {
     let quoted: Vec<String> = cells.into_iter().map(quote).collect();
     quoted.join(",") + "\r\n"
 }

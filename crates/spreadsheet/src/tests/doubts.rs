@@ -4,7 +4,7 @@ use keyraft_realm::user_profile::UserProfile;
 use serde_json::{Value, json};
 
 use super::{NOW, profile, read, sample};
-use crate::spreadsheet::{ColumnTarget, Grants, Sheet, SheetFormat, SheetMapping, Suggestion, csv};
+use crate::{ColumnTarget, Grants, Sheet, SheetFormat, SheetMapping, Suggestion, csv};
 
 fn sheet(file: &str) -> Sheet {
     Sheet::read(file.as_bytes(), &SheetFormat::default()).expect(file)

@@ -9,7 +9,7 @@ use super::{
         true_if_filled, unless_uuid, unsalted_hash, without_lost_letters,
     },
 };
-use crate::spreadsheet::ColumnTarget::{
+use crate::ColumnTarget::{
     AccountEnds, Disabled, Email, EmailVerified, Enabled, FirstName, FullName, Groups, LastName, Password,
     PasswordHash, Username,
 };

@@ -3,7 +3,7 @@
 use keyraft_crypto::password::PasswordHash;
 
 use super::{Row, values::UNVERIFIABLE};
-use crate::spreadsheet::{
+use crate::{
     Unreadable, encoding,
     records::{Record, Records},
     source::push_row,
@@ -11,7 +11,7 @@ use crate::spreadsheet::{
 };
 
 /// The name of the layout.
-pub(in crate::spreadsheet) const PRODUCT: &str = "Firebase";
+pub(crate) const PRODUCT: &str = "Firebase";
 /// The first columns, with their names in the JSON export. Four columns for each of four providers follow.
 const HEADINGS: [&str; 6] = ["localId", "email", "emailVerified", "passwordHash", "salt", "displayName"];
 /// The position after those of the providers. Before version 6 of firebase-tools, `disabled` is there and the time of creation follows.

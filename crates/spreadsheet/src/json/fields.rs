@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use serde_json::Value;
 
-use crate::spreadsheet::{VALUE_SEPARATOR, target::MAX_NAME};
+use crate::{VALUE_SEPARATOR, target::MAX_NAME};
 
 /// The most names in a heading. A deeper object stays JSON in one cell.
 const MAX_DEPTH: usize = 3;

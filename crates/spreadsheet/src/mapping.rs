@@ -73,7 +73,7 @@ impl SheetMapping {
     /// Estimates the bytes that [`Self::rows`] and the start of their job take, without keeping a row.
     ///
     /// The file's size does not tell, because every row repeats the grants and the names of its attributes.
-    pub(crate) fn memory(&self, sheet: &Sheet, profile: &UserProfile) -> Result<usize, Unreadable> {
+    pub fn memory(&self, sheet: &Sheet, profile: &UserProfile) -> Result<usize, Unreadable> {
         let mut bytes = 0;
         let values = self.convert(sheet, profile, |row| {
             bytes += size_of::<ImportRow>() + serde_json::to_vec(&row).map_or(0, |json| json.len());
@@ -83,7 +83,7 @@ impl SheetMapping {
     }
 
     /// Returns the first `count` paths of groups that the rows name and that do not exist.
-    pub(crate) fn missing_groups(
+    pub fn missing_groups(
         &self,
         sheet: &Sheet,
         profile: &UserProfile,

@@ -7,7 +7,7 @@
 
 mod archive;
 mod column;
-pub(crate) mod csv;
+pub mod csv;
 mod doubt;
 mod encoding;
 mod end_date;
@@ -42,7 +42,7 @@ pub use self::{
 };
 
 /// The text between several values in one cell.
-pub(crate) const VALUE_SEPARATOR: &str = "##";
+pub const VALUE_SEPARATOR: &str = "##";
 
 /// The maximum number of columns that are not empty.
 const MAX_COLUMNS: usize = 250;
@@ -84,7 +84,7 @@ pub fn invitation(lifespan: Option<i64>) -> Invitation {
 }
 
 /// The start of a cell.
-pub(crate) fn excerpt(cell: &str) -> String {
+pub fn excerpt(cell: &str) -> String {
     cell.char_indices().nth(EXCERPT).map_or_else(|| cell.to_owned(), |(end, _)| format!("{}…", &cell[..end]))
 }
 

@@ -7,7 +7,7 @@ use serde_json::json;
 use zip::{ZipWriter, write::SimpleFileOptions};
 
 use super::{read, read_as, sample};
-use crate::spreadsheet::{MAX_BYTES, MAX_CELL, MAX_COLUMNS, MAX_ROWS, Sheet, SheetFormat};
+use crate::{MAX_BYTES, MAX_CELL, MAX_COLUMNS, MAX_ROWS, Sheet, SheetFormat};
 
 /// The styles 1 to 3 pad a number, make it an identifier, and show it as an amount.
 const STYLES: &str = r##"<styleSheet><numFmts>
