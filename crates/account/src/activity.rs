@@ -70,7 +70,7 @@ async fn subject(signed_in: &SignedInUser<'_>, event: &Event) -> Result<String, 
     let t = &signed_in.t;
     let account = &signed_in.account;
     let detail = |name: &str| event.details.get(name).map(String::as_str);
-    let client_id = match EventType::from_name(&event.kind) {
+    let client_id = match event.kind.known() {
         Some(EventType::Login) => event.client_id.as_deref(),
         Some(EventType::GrantConsent | EventType::UpdateConsent) => {
             detail("actor").or(detail("granted_client")).or(event.client_id.as_deref())
@@ -93,6 +93,6 @@ async fn subject(signed_in: &SignedInUser<'_>, event: &Event) -> Result<String, 
         }
     };
     let client_id = client_id.unwrap_or_default();
-    let client = account.core.client(&account.realm, client_id).await?;
+    let client = account.gateway.client(&account.realm, client_id).await?;
     Ok(client.map_or_else(|| client_id.to_owned(), |client| display_name(t, &client.client)))
 }

@@ -128,7 +128,7 @@ async fn offered_client(
     client_id: &str,
 ) -> Result<Option<Arc<ClientView>>, Error> {
     let account = &signed_in.account;
-    let client = account.core.client(&account.realm, client_id).await?;
+    let client = account.gateway.client(&account.realm, client_id).await?;
     Ok(client.filter(|view| account.may(MANAGES) && api_keys::are_allowed(&view.client)))
 }
 
@@ -194,9 +194,9 @@ async fn offers(signed_in: &SignedInUser<'_>) -> Result<Vec<Button>, Error> {
     let t = &signed_in.t;
     let account = &signed_in.account;
     let mut offers = Vec::new();
-    for client in account.core.api_key_clients(&account.realm).await? {
+    for client in account.gateway.api_key_clients(&account.realm).await? {
         if account.may(MANAGES)
-            && account.core.check_client_access(&account.realm, &client, &account.user).await?.is_ok()
+            && account.gateway.check_client_access(&account.realm, &client, &account.user).await?.is_ok()
         {
             let text = t.with("apiKeyCreateFor", &[&display_name(t, &client)]).into_owned();
             offers.push(Button {

@@ -8,14 +8,14 @@ use axum::{
 };
 use http::{HeaderMap, StatusCode, request::Parts};
 use keyraft_core::{
-    Core, Error, RealmView,
+    Error, RealmView,
     auth::{
         admission::{self, AdmissionEvidence, AdmissionRefusal},
         eligibility::Ineligible,
     },
 };
 use keyraft_crypto::random;
-use keyraft_login::identity;
+use keyraft_gateway::Gateway;
 use keyraft_model::{Client, PageError, RefusalReason, client_attribute};
 use keyraft_realm::{authz, client_policies};
 use keyraft_web::{
@@ -66,19 +66,20 @@ impl<S: Send + Sync> FromRequestParts<S> for PageRequest {
 
 /// Authenticates a request for a page, and checks the page's roles. The error is the response to send.
 pub(crate) async fn authenticate<'a>(
-    core: &Core,
+    gateway: &Gateway,
     request: &'a PageRequest,
     place: Place,
 ) -> Result<SignedInUser<'a>, Box<Response>> {
     let failed = |error: Error| Box::new(unavailable(request, &error));
     let absent = |message| Box::new(failure::no_page(&request.headers, Some(request.id), message));
-    let realm = core
+    let realm = gateway
         .realm(&request.realm)
         .await
         .map_err(failed)?
         .ok_or_else(|| absent(RefusalReason::RealmNotFound.as_str()))?;
-    let client = core.client(&realm, ACCOUNT).await.map_err(failed)?.filter(|client| client.client.enabled);
-    let console = core.client(&realm, CLIENT).await.map_err(failed)?;
+    let client =
+        gateway.client(&realm, ACCOUNT).await.map_err(failed)?.filter(|client| client.client.enabled);
+    let console = gateway.client(&realm, CLIENT).await.map_err(failed)?;
     let (client, console) = client.zip(console).ok_or_else(|| absent(DISABLED_MESSAGE))?;
     let refuse = |status, key: PageError| {
         Box::new(error_page(&realm, request, None, status, &ErrorCause::new(key.as_str(), "")))
@@ -92,7 +93,7 @@ pub(crate) async fn authenticate<'a>(
             cookies.set(cookies::LOCALE, frame.t.lang(), CookieLifetime::Browser);
         });
     }
-    let referrer = Referrer::read(core, &realm, request).await.map_err(failed)?;
+    let referrer = Referrer::read(gateway, &realm, request).await.map_err(failed)?;
     let came_back = request.query.has("code") || request.query.has("error");
     let sign_in = || match (came_back, request.query.has("error")) {
         (false, _) => {
@@ -105,10 +106,10 @@ pub(crate) async fn authenticate<'a>(
         (true, false) => refuse(StatusCode::BAD_REQUEST, PageError::CookieNotFound),
     };
     let identity =
-        identity::find(core, &realm, &issuer, &cookies).await.map_err(failed)?.ok_or_else(sign_in)?;
+        gateway.find_identity(&realm, &issuer, &cookies).await.map_err(failed)?.ok_or_else(sign_in)?;
     // The cookie may come from a login to any client, so the user is admitted to this one.
     let evidence = AdmissionEvidence::of_session(&identity.session.notes, identity.session.started);
-    let admitted = core.admit(
+    let admitted = gateway.admit(
         admission::AdmissionPath::AccountPages,
         &realm,
         Some(&console),
@@ -129,14 +130,14 @@ pub(crate) async fn authenticate<'a>(
     if has_own_login(&realm, &console.client) && !identity.session.clients.contains_key(&console.client.id) {
         return Err(sign_in());
     }
-    Box::pin(identity::replace_migrated(core, &realm, &issuer, &identity, &mut cookies))
+    Box::pin(gateway.replace_migrated_cookie(&realm, &issuer, &identity, &mut cookies))
         .await
         .map_err(failed)?;
-    let account = Account::new(core, realm.clone(), user.clone(), &request.origin)
+    let account = Account::new(gateway, realm.clone(), user.clone(), &request.origin)
         .with_roles(&client.client, authz::held_roles(&realm, &user));
     let t = with_frame(&realm, request, Some(&user), |frame| frame.t.clone());
     let outcome = Outcome::take(&mut cookies);
-    let has_api_keys = place == Place::ApiKeys || Box::pin(core.has_api_key_clients(&realm)).await;
+    let has_api_keys = place == Place::ApiKeys || Box::pin(gateway.has_api_key_clients(&realm)).await;
     let signed_in = SignedInUser {
         request,
         place,

@@ -120,7 +120,7 @@ async fn sessions(account: &Account) -> Result<Vec<Value>, Error> {
     sessions.sort_by_key(|session| std::cmp::Reverse(session.last_use));
     sessions.truncate(MAX_ENTRIES + 1);
     let ids: Vec<_> = sessions.iter().flat_map(|session| session.clients.keys().cloned()).collect();
-    let names = account.core.client_ids(&account.realm, ids).await?;
+    let names = account.gateway.client_ids(&account.realm, ids).await?;
     let represented = sessions.iter().map(|session| {
         let clients: Vec<_> = session.clients.keys().filter_map(|id| names.get(id)).collect();
         json!({
@@ -135,7 +135,7 @@ async fn sessions(account: &Account) -> Result<Vec<Value>, Error> {
 async fn consents(account: &Account) -> Result<Vec<Value>, Error> {
     let consents = account.consents().await?;
     let ids: Vec<_> = consents.iter().map(|consent| consent.client.clone()).collect();
-    let names = account.core.client_ids(&account.realm, ids).await?;
+    let names = account.gateway.client_ids(&account.realm, ids).await?;
     let represented = consents.iter().map(|consent| {
         let scopes: Vec<_> = account.realm.scopes_of(&consent.scopes).map(|scope| &scope.name).collect();
         json!({

@@ -66,7 +66,7 @@ async fn to_device(signed_in: &SignedInUser<'_>, session: &UserSession) -> Resul
     let account = &signed_in.account;
     let mut applications = Vec::new();
     for id in session.clients.keys() {
-        if let Some(client) = account.core.client_by_id(&account.realm, id).await? {
+        if let Some(client) = account.gateway.client_by_id(&account.realm, id).await? {
             applications.push(display_name(t, &client.client));
         }
     }

@@ -3,8 +3,8 @@
 use axum::{extract::State, response::Response};
 use http::StatusCode;
 use keyraft_core::Error;
+use keyraft_gateway::Gateway;
 use keyraft_model::PageError;
-use keyraft_oidc::Oidc;
 use keyraft_web::{Fields, csrf};
 
 use super::{
@@ -19,12 +19,12 @@ use super::{
 
 /// Shows a page, or handles its form.
 pub(crate) async fn serve(
-    State(oidc): State<Oidc>,
+    State(gateway): State<Gateway>,
     request: PageRequest,
     place: Place,
     form: Option<Fields>,
 ) -> Response {
-    let signed_in = match Box::pin(authenticate(&oidc.core, &request, place)).await {
+    let signed_in = match Box::pin(authenticate(&gateway, &request, place)).await {
         Ok(signed_in) => signed_in,
         Err(response) => return *response,
     };

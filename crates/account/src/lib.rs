@@ -36,7 +36,7 @@ use axum::{
     routing::{MethodRouter, any, get, post},
 };
 use http::{Method, StatusCode, Uri, header};
-use keyraft_oidc::Oidc;
+use keyraft_gateway::Gateway;
 use keyraft_web::{Form, accept, handler::boxed, page};
 pub use pages::{Device, DevicesPage, NavBar, NavTab, WelcomePage};
 use place::Place;
@@ -48,12 +48,13 @@ const ACCOUNT: &str = "account";
 const DISABLED_MESSAGE: &str = "account management not enabled";
 
 /// Returns the routes below `/realms/{realm}/account`: pages for browsers, and the REST API for JSON requests.
-pub fn router(oidc: Oidc) -> Router {
-    let show =
-        |place| get(boxed(move |oidc: State<Oidc>, request| dispatch::serve(oidc, request, place, None)));
-    let submit = |place| -> MethodRouter<Oidc> {
-        post(boxed(move |oidc: State<Oidc>, request, Form(form): Form| {
-            dispatch::serve(oidc, request, place, Some(form))
+pub fn router(gateway: Gateway) -> Router {
+    let show = |place| {
+        get(boxed(move |gateway: State<Gateway>, request| dispatch::serve(gateway, request, place, None)))
+    };
+    let submit = |place| -> MethodRouter<Gateway> {
+        post(boxed(move |gateway: State<Gateway>, request, Form(form): Form| {
+            dispatch::serve(gateway, request, place, Some(form))
         }))
     };
     let both = |place| submit(place).merge(show(place));
@@ -73,26 +74,26 @@ pub fn router(oidc: Oidc) -> Router {
         .route("/realms/{realm}/account/activity", show(Place::Activity))
         .route("/realms/{realm}/account/data", both(Place::Data))
         .route("/realms/{realm}/account/{*rest}", any(boxed(serve_below)))
-        .with_state(oidc)
+        .with_state(gateway)
 }
 
 /// Serves the profile page, or the root of the account API.
 async fn serve_root(
-    oidc: State<Oidc>,
+    gateway: State<Gateway>,
     request: PageRequest,
     method: Method,
     uri: Uri,
     body: Request,
 ) -> Response {
     if matches!(method, Method::GET | Method::HEAD) && !accept::prefers_json(&request.headers) {
-        return dispatch::serve(oidc, request, Place::Profile, None).await;
+        return dispatch::serve(gateway, request, Place::Profile, None).await;
     }
-    serve_api(&oidc, request, String::new(), method, uri, body).await
+    serve_api(&gateway, request, String::new(), method, uri, body).await
 }
 
 /// Serves a sub-resource of the account API, or a browser that follows a link to Keycloak's account console.
 async fn serve_below(
-    oidc: State<Oidc>,
+    gateway: State<Gateway>,
     Path((_, rest)): Path<(String, String)>,
     request: PageRequest,
     method: Method,
@@ -103,13 +104,13 @@ async fn serve_below(
     let is_link =
         method == Method::GET && accept::names_html(headers) && !headers.contains_key(header::AUTHORIZATION);
     if is_link && rest == "applications" {
-        return dispatch::serve(oidc, request, Place::Applications, None).await;
+        return dispatch::serve(gateway, request, Place::Applications, None).await;
     }
-    if is_link && let Ok(Some(realm)) = oidc.core.realm(&request.realm).await {
+    if is_link && let Ok(Some(realm)) = gateway.realm(&request.realm).await {
         let place = match Place::closest_to(&rest) {
-            Place::Resources if !oidc.core.allows_sharing(&realm) => Place::Profile,
+            Place::Resources if !gateway.allows_sharing(&realm) => Place::Profile,
             Place::Resources if rest == "resources" => {
-                return dispatch::serve(oidc, request, Place::Resources, None).await;
+                return dispatch::serve(gateway, request, Place::Resources, None).await;
             }
             place => place,
         };
@@ -119,11 +120,11 @@ async fn serve_below(
         let path = if path.is_empty() { "/" } else { path };
         return page::redirect(StatusCode::FOUND, &format!("{realm}/account{path}{query}"));
     }
-    serve_api(&oidc, request, rest, method, uri, body).await
+    serve_api(&gateway, request, rest, method, uri, body).await
 }
 
 async fn serve_api(
-    oidc: &Oidc,
+    gateway: &Gateway,
     request: PageRequest,
     rest: String,
     method: Method,
@@ -132,5 +133,5 @@ async fn serve_api(
 ) -> Response {
     let PageRequest { realm, query, origin, headers, .. } = request;
     let request = rest::ApiRequest { realm, rest, method, uri, query, origin, headers, body: Bytes::new() };
-    Box::pin(rest::serve(oidc, request, body)).await
+    Box::pin(rest::serve(gateway, request, body)).await
 }

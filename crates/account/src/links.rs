@@ -38,7 +38,7 @@ pub(crate) async fn rows(signed_in: &SignedInUser<'_>) -> Result<Vec<LinkRow>, E
     if accounts.is_empty() {
         return Ok(Vec::new());
     }
-    let has_credential = account.core.has_own_credential(&account.realm, account.id()).await?;
+    let has_credential = account.gateway.has_own_credential(&account.realm, account.id()).await?;
     Ok(accounts.into_iter().map(|one| row(signed_in, one, has_credential)).collect())
 }
 

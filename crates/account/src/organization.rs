@@ -17,8 +17,8 @@ use axum::{
 };
 use http::{Method, StatusCode};
 use keyraft_core::{Error, UserRecord};
+use keyraft_gateway::Gateway;
 use keyraft_model::{PageError, organization::self_service::SelfServicePart};
-use keyraft_oidc::Oidc;
 use keyraft_web::{
     CookieJar, Fields, Form, Messages, Notice, csrf, extract::query_value, page::redirect, pages::ErrorCause,
 };
@@ -80,8 +80,8 @@ struct Visitor<'a> {
 }
 
 /// Shows a page, or handles its form.
-pub(crate) async fn serve(State(oidc): State<Oidc>, request: PageRequest, body: Request) -> Response {
-    let visitor = match Box::pin(identify(&oidc, &request)).await {
+pub(crate) async fn serve(State(gateway): State<Gateway>, request: PageRequest, body: Request) -> Response {
+    let visitor = match Box::pin(identify(&gateway, &request)).await {
         Ok(visitor) => visitor,
         Err(response) => return *response,
     };
@@ -112,11 +112,11 @@ pub(crate) async fn serve(State(oidc): State<Oidc>, request: PageRequest, body: 
 }
 
 /// Returns the customer behind a request. The error is the response to send.
-async fn identify<'a>(oidc: &Oidc, request: &'a PageRequest) -> Result<Visitor<'a>, Box<Response>> {
-    if let Some(holder) = Box::pin(link::holder(&oidc.core, request)).await? {
+async fn identify<'a>(gateway: &Gateway, request: &'a PageRequest) -> Result<Visitor<'a>, Box<Response>> {
+    if let Some(holder) = Box::pin(link::holder(gateway, request)).await? {
         return Ok(holder);
     }
-    let signed_in = Box::pin(authenticate(&oidc.core, request, Place::Organization)).await?;
+    let signed_in = Box::pin(authenticate(gateway, request, Place::Organization)).await?;
     let session = Some(&*signed_in.identity.session);
     let customer = signed_in.account.customer(session, request.query.filled("org")).await.map_err(
         |error| match error {

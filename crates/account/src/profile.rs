@@ -71,7 +71,7 @@ pub(crate) async fn save(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<
     let account = &signed_in.account;
     account.require(MANAGES)?;
     if form.has("discard-email") {
-        account.core.set_pending_email(&account.realm, account.id(), None).await?;
+        account.operations.cancel_own_email_change(account.id()).await?;
         return Ok(signed_in.redirect(Some(Outcome::UPDATED)));
     }
 
@@ -146,7 +146,12 @@ async fn request_address(
         user,
         address: &address,
     };
-    Ok(change.request(&account.core).await?.map(|()| true).map_err(|fault| vec![fault]))
+    Ok(account
+        .gateway
+        .request_own_address_change(&account.operations, change)
+        .await?
+        .map(|()| true)
+        .map_err(|fault| vec![fault]))
 }
 
 /// Returns a row with the email address, and the buttons that confirm and change it.

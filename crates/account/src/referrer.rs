@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{ClientView, Core, Error, RealmView};
+use keyraft_core::{ClientView, Error, RealmView};
+use keyraft_gateway::Gateway;
 use keyraft_oidc::authorize::checks::is_redirect_uri;
 use keyraft_web::extract::query_value;
 
@@ -25,7 +26,7 @@ pub(crate) struct Referrer {
 impl Referrer {
     /// Reads the parameters. The URI must be a redirect URI of the client; without one, its base URL is used.
     pub(crate) async fn read(
-        core: &Core,
+        gateway: &Gateway,
         realm: &RealmView,
         request: &PageRequest,
     ) -> Result<Option<Self>, Error> {
@@ -36,7 +37,8 @@ impl Referrer {
         if query.len() > MAX_QUERY {
             return Ok(None);
         }
-        let Some(client) = core.client(realm, client_id).await?.filter(|found| found.client.enabled) else {
+        let Some(client) = gateway.client(realm, client_id).await?.filter(|found| found.client.enabled)
+        else {
             return Ok(None);
         };
         let url = if let Some(uri) = uri {

@@ -19,10 +19,8 @@ use axum::{
 };
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use keyraft_core::Error;
-use keyraft_oidc::{
-    Oidc,
-    bearer::{self, Bearer, BearerError},
-};
+use keyraft_gateway::Gateway;
+use keyraft_oidc::bearer::{self, Bearer, BearerError};
 use keyraft_web::{
     Fields, Locales, Messages, RequestOrigin,
     body::{BodyLimit, read_document},
@@ -99,12 +97,12 @@ impl ApiError {
 }
 
 /// Handles a request.
-pub(crate) async fn serve(oidc: &Oidc, request: ApiRequest, body: Request) -> Response {
+pub(crate) async fn serve(gateway: &Gateway, request: ApiRequest, body: Request) -> Response {
     if request.method == Method::OPTIONS {
         return bearer::preflight(&request.headers, METHODS);
     }
     let origin = bearer::foreign_origin(&request.origin, &request.headers).cloned();
-    let mut response = match authenticate(oidc, request).await {
+    let mut response = match authenticate(gateway, request).await {
         Ok(cx) => read_and_route(cx, body).await.map_or_else(error_response, respond),
         // A 401 reveals nothing, and a script must be able to read it to know that its token has expired.
         Err(api_error @ ApiError::Plain(StatusCode::UNAUTHORIZED, _)) => error_response(api_error),
@@ -119,13 +117,13 @@ pub(crate) async fn serve(oidc: &Oidc, request: ApiRequest, body: Request) -> Re
     response
 }
 
-async fn authenticate(oidc: &Oidc, request: ApiRequest) -> Result<ApiContext, ApiError> {
+async fn authenticate(gateway: &Gateway, request: ApiRequest) -> Result<ApiContext, ApiError> {
     let unauthorized = || ApiError::status(StatusCode::UNAUTHORIZED);
-    let realm = oidc.core.realm(&request.realm).await?;
+    let realm = gateway.realm(&request.realm).await?;
     let realm =
         realm.ok_or_else(|| ApiError::Plain(StatusCode::NOT_FOUND, "Realm does not exist".to_owned()))?;
     let bearer = match bearer::bearer_or_holder(
-        oidc,
+        gateway.oidc(),
         &request.origin,
         &request.headers,
         &request.method,
@@ -144,19 +142,19 @@ async fn authenticate(oidc: &Oidc, request: ApiRequest) -> Result<ApiContext, Ap
     if bearer.realm.id != realm.id || bearer.user.user.service_account_client.is_some() {
         return Err(unauthorized());
     }
-    let account = oidc.core.client(&realm, ACCOUNT).await?.filter(|client| client.client.enabled);
+    let account = gateway.client(&realm, ACCOUNT).await?.filter(|client| client.client.enabled);
     let account =
         account.ok_or_else(|| ApiError::Plain(StatusCode::NOT_FOUND, DISABLED_MESSAGE.to_owned()))?;
-    let roles = bearer.principal(oidc).await?.roles();
+    let roles = bearer.principal(gateway.oidc()).await?.roles();
     let held = roles.iter().filter_map(|id| realm.roles.find(id));
-    let account = Account::new(&oidc.core, bearer.realm.clone(), bearer.user.clone(), &request.origin)
+    let account = Account::new(gateway, bearer.realm.clone(), bearer.user.clone(), &request.origin)
         .with_roles(&account.client, held);
     // A service that received a token for its own audience must not manage the account with it.
-    if !account.has_any_role() || !Box::pin(bearer.is_for(oidc, &request.origin, ACCOUNT)).await? {
+    if !account.has_any_role() || !Box::pin(bearer.is_for(gateway.oidc(), &request.origin, ACCOUNT)).await? {
         return Err(unauthorized());
     }
     for console in [ACCOUNT, super::authenticate::CLIENT] {
-        bearer.require_second_factor_of(oidc, console).await?;
+        bearer.require_second_factor_of(gateway.oidc(), console).await?;
     }
     let t = Messages::for_account(&realm.settings, &Locales::read(&request.headers, &request.query));
     Ok(ApiContext { account, bearer, t, request })

@@ -16,12 +16,13 @@ use std::sync::Arc;
 
 use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{
-    Core, Error, RealmView, UserRecord,
+    Error, RealmView, UserRecord,
     auth::migrated::public_sid,
     identity::actor::{Actor, RequestInfo},
     services::events::UserRequest,
 };
-use keyraft_management::AdministrationExt as _;
+use keyraft_gateway::Gateway;
+use keyraft_management::CheckedOperations;
 use keyraft_model::{Client, Event, EventType, RefusalReason, Role, UserId};
 use keyraft_realm::required_actions::BuiltInAction;
 use keyraft_web::{RequestOrigin, device};
@@ -49,24 +50,26 @@ fn request_info(realm: &RealmView, origin: &RequestOrigin) -> RequestInfo {
 
 /// An authenticated user's access to their own account.
 pub(crate) struct Account {
-    pub(crate) core: Core,
+    pub(crate) gateway: Gateway,
     pub(crate) realm: Arc<RealmView>,
     pub(crate) user: Arc<UserRecord>,
     pub(crate) origin: RequestOrigin,
-    actor: Actor,
+    /// The operations of the user on their own account.
+    pub(crate) operations: CheckedOperations,
     roles: Vec<String>,
 }
 
 impl Account {
     /// Creates the access of a user, without any role.
     pub(crate) fn new(
-        core: &Core,
+        gateway: &Gateway,
         realm: Arc<RealmView>,
         user: Arc<UserRecord>,
         origin: &RequestOrigin,
     ) -> Self {
         let actor = Actor::user(&realm.id, &user.user.id).with_request(request_info(&realm, origin));
-        Self { core: core.clone(), realm, user, origin: origin.clone(), actor, roles: Vec::new() }
+        let operations = gateway.operations(actor, Arc::clone(&realm));
+        Self { gateway: gateway.clone(), realm, user, origin: origin.clone(), operations, roles: Vec::new() }
     }
 
     /// Grants those of the caller's roles that belong to `client`, the realm's `account` client.
@@ -106,7 +109,7 @@ impl Account {
     /// Lists the user's sessions.
     pub(crate) async fn sessions(&self, kinds: &[SessionKind]) -> Result<Vec<Arc<UserSession>>, Error> {
         self.require(READS_PROFILE)?;
-        self.core.admin().list_user_sessions(&self.actor, &self.realm, self.id(), kinds).await
+        self.operations.list_user_sessions(self.id(), kinds).await
     }
 
     /// Ends the chosen sessions, notifies their clients and returns their number.
@@ -115,12 +118,10 @@ impl Account {
         is_chosen: impl Fn(&UserSession) -> bool,
     ) -> Result<usize, Error> {
         self.require(MANAGES)?;
-        let ended =
-            Box::pin(self.core.admin().end_own_sessions(&self.actor, &self.realm, self.id(), is_chosen))
-                .await?;
+        let ended = Box::pin(self.operations.end_own_sessions(self.id(), is_chosen)).await?;
         for session in &ended {
             let session_id = Some(public_sid(session).to_string());
-            self.core.events.emit(&Event { session_id, ..self.event(EventType::Logout, &[]) });
+            self.gateway.emit(&Event { session_id, ..self.event(EventType::Logout, &[]) });
         }
         Ok(ended.len())
     }
@@ -137,7 +138,7 @@ impl Account {
             issuer: self.origin.issuer(&self.realm.settings),
             is_voluntary: true,
         };
-        self.core.events.emit_for_request(event, &request);
+        self.gateway.emit_for_request(event, &request);
     }
 
     /// Builds an event for the user's action. Its client is `account`, as in Keycloak.

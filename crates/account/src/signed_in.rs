@@ -104,7 +104,7 @@ pub(crate) struct SignedInUser<'a> {
 impl SignedInUser<'_> {
     /// Compares the last authentication with the realm's time for an action, which protects an unattended browser.
     pub(crate) async fn authentication(&self) -> Result<Authentication, Error> {
-        let now = self.account.core.now().await?;
+        let now = self.account.gateway.now().await?;
         let max_age = DurationMs::from_secs(self.account.realm.access_code_lifespan_user_action.max(1));
         Ok(match local_client::authenticated(&self.identity.session) {
             Some(at) if now.since(at) <= max_age => Authentication::Recent,

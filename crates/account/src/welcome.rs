@@ -12,8 +12,8 @@ use axum::{
     routing::get,
 };
 use http::{HeaderMap, StatusCode};
-use keyraft_core::{Core, Error, RealmView};
-use keyraft_management::AdministrationExt as _;
+use keyraft_core::{Error, RealmView};
+use keyraft_gateway::Gateway;
 use keyraft_model::RefusalReason;
 use keyraft_realm::admin_roles::MASTER;
 use keyraft_web::{Fields, Frame, Messages, Page, RequestId, RequestOrigin, extract::Locales, failure, page};
@@ -22,17 +22,17 @@ use crate::{WelcomePage, change_password_url};
 
 #[derive(Clone)]
 struct Welcome {
-    core: Core,
+    gateway: Gateway,
     is_development: bool,
 }
 
 /// Returns the routes.
-pub fn router(core: Core, is_development: bool) -> Router {
+pub fn router(gateway: Gateway, is_development: bool) -> Router {
     Router::new()
         .route("/", get(show))
         .route("/.well-known/change-password", get(change_password))
         .route("/realms/{realm}/.well-known/change-password", get(change_password))
-        .with_state(Welcome { core, is_development })
+        .with_state(Welcome { gateway, is_development })
 }
 
 async fn show(
@@ -41,7 +41,7 @@ async fn show(
     id: RequestId,
     headers: HeaderMap,
 ) -> Response {
-    let realm = match welcome.core.realm(MASTER).await {
+    let realm = match welcome.gateway.realm(MASTER).await {
         Ok(Some(realm)) => realm,
         Ok(None) => return failure::no_page(&headers, Some(id), RefusalReason::RealmNotFound.as_str()),
         Err(error) => {
@@ -74,8 +74,8 @@ async fn change_password(
     headers: HeaderMap,
 ) -> Response {
     let realm = match name {
-        Some(Path(name)) => welcome.core.realm(&name).await,
-        None => only_realm(&welcome.core).await,
+        Some(Path(name)) => welcome.gateway.realm(&name).await,
+        None => only_realm(&welcome.gateway).await,
     };
     match realm {
         Ok(Some(realm)) => {
@@ -90,12 +90,12 @@ async fn change_password(
 }
 
 /// Returns the only realm other than `master`, or `master` if there is no other.
-async fn only_realm(core: &Core) -> Result<Option<Arc<RealmView>>, Error> {
-    let mut names = core.admin().list_realm_names().await?;
+async fn only_realm(gateway: &Gateway) -> Result<Option<Arc<RealmView>>, Error> {
+    let mut names = gateway.list_realm_names().await?;
     names.retain(|name| name != MASTER);
     match &names[..] {
-        [] => core.realm(MASTER).await,
-        [only] => core.realm(only).await,
+        [] => gateway.realm(MASTER).await,
+        [only] => gateway.realm(only).await,
         _ => Ok(None),
     }
 }

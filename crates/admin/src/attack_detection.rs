@@ -1,6 +1,6 @@
 //! `attack-detection/brute-force/users`.
 
-use keyraft_management::{AdministrationExt as _, login_failures::BruteForceStatus};
+use keyraft_management::login_failures::BruteForceStatus;
 use keyraft_model::UserId;
 use serde_json::json;
 
@@ -9,8 +9,7 @@ use crate::{context::Context, error::Error, reply::Reply};
 /// `GET …/{userId}`: the user's login failures; none for an unknown user.
 pub(crate) async fn status(cx: Context) -> Result<Reply, Error> {
     let user = UserId::from(cx.parameter("userId"));
-    let BruteForceStatus { failures, is_locked_out } =
-        cx.core.admin().brute_force_status(&cx.actor, &cx.realm, &user).await?;
+    let BruteForceStatus { failures, is_locked_out } = cx.admin.brute_force_status(&user).await?;
     let for_ever = failures.not_before.0 == i64::MAX;
     let not_before = if for_ever { i64::MAX } else { failures.not_before.secs() };
     let address = if failures.last_ip_address.is_empty() { "n/a" } else { failures.last_ip_address.as_str() };
@@ -28,12 +27,12 @@ pub(crate) async fn status(cx: Context) -> Result<Reply, Error> {
 /// `DELETE …/{userId}`.
 pub(crate) async fn clear(cx: Context) -> Result<Reply, Error> {
     let user = UserId::from(cx.parameter("userId"));
-    cx.core.admin().clear_login_failures(&cx.actor, &cx.realm, Some(&user)).await?;
+    cx.admin.clear_login_failures(Some(&user)).await?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE …`: clears the login failures of all users.
 pub(crate) async fn clear_all(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().clear_login_failures(&cx.actor, &cx.realm, None).await?;
+    cx.admin.clear_login_failures(None).await?;
     Ok(Reply::NoContent)
 }

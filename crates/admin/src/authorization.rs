@@ -10,7 +10,6 @@ use std::sync::Arc;
 use http::StatusCode;
 use keyraft_authz::PolicySet;
 use keyraft_core::{ClientView, Error as CoreError, Field};
-use keyraft_management::AdministrationExt as _;
 use keyraft_realm::admin_roles::Permission;
 use serde::Serialize;
 use serde_json::Value;
@@ -32,11 +31,11 @@ pub(crate) async fn server_for(
         Err(Error::Plain(..)) if !cx.actor.has(Permission::QueryClients) => return Err(Error::forbidden()),
         client => client?,
     };
-    cx.core.resource_server(&cx.realm, &client).await?.ok_or_else(Error::no_path)?;
+    cx.gateway.resource_server(&cx.realm, &client).await?.ok_or_else(Error::no_path)?;
     let set = if is_write {
-        cx.core.admin().manage_resource_server(&cx.actor, &cx.realm, &client).await
+        cx.admin.manage_resource_server(&client).await
     } else {
-        cx.core.admin().view_resource_server(&cx.actor, &cx.realm, &client).await
+        cx.admin.view_resource_server(&client).await
     };
     Ok((client, set.map_err(refusal)?))
 }
@@ -89,33 +88,25 @@ fn filter(cx: &Context, name: &str) -> Option<String> {
 /// `GET …/resource-server`.
 pub(crate) async fn get(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
-    cx.core.admin().get_resource_server(&cx.actor, &cx.realm, &client).await.map(json).map_err(refusal)
+    cx.admin.get_resource_server(&client).await.map(json).map_err(refusal)
 }
 
 /// `PUT …/resource-server`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
-    cx.core
-        .admin()
-        .update_resource_server(&cx.actor, &cx.realm, &client, &cx.input()?)
-        .await
-        .map_err(refusal)?;
+    cx.admin.update_resource_server(&client, &cx.input()?).await.map_err(refusal)?;
     Ok(Reply::NoContent)
 }
 
 /// `POST …/resource-server/import`.
 pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
-    cx.core
-        .admin()
-        .import_resource_server(&cx.actor, &cx.realm, &client, &cx.input()?)
-        .await
-        .map_err(refusal)?;
+    cx.admin.import_resource_server(&client, &cx.input()?).await.map_err(refusal)?;
     Ok(Reply::NoContent)
 }
 
 /// `GET …/resource-server/settings`: the export.
 pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server_for(&cx, true).await?;
-    cx.core.admin().export_resource_server(&cx.actor, &cx.realm, &client).await.map(json).map_err(refusal)
+    cx.admin.export_resource_server(&client).await.map(json).map_err(refusal)
 }

@@ -1,7 +1,7 @@
 //! `branding/images`: the images that the branding attributes of a realm and its clients refer to.
 
 use keyraft_core::Error as CoreError;
-use keyraft_management::{AdministrationExt as _, branding_images::ImageInfo};
+use keyraft_management::branding_images::ImageInfo;
 use keyraft_model::{EntityKind, branding::ImageId};
 use serde_json::{Value, json};
 
@@ -13,26 +13,27 @@ fn representation(image: &ImageInfo) -> Value {
 
 /// `GET branding/images`.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    let images = cx.core.admin().list_branding_images(&cx.actor, &cx.realm).await?;
+    let images = cx.admin.list_branding_images().await?;
     Ok(Reply::Json(images.iter().map(representation).collect()))
 }
 
 /// `POST branding/images?name=`: the body is the image itself, whatever its `Content-Type`.
 pub(crate) async fn upload(cx: Context) -> Result<Reply, Error> {
     let name = cx.query.get("name").unwrap_or_default();
-    let image = cx.core.admin().upload_branding_image(&cx.actor, &cx.realm, name, &cx.body).await?;
+    let image = cx.admin.upload_branding_image(name, &cx.body).await?;
     Ok(Reply::CreatedWith(cx.child_url(&image.id), representation(&image)))
 }
 
 /// `GET branding/images/{id}`: the image as a download, so that a browser never runs it.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let id = ImageId::parse(cx.parameter("id")).ok_or(CoreError::NotFound(EntityKind::Image))?;
-    let image = cx.core.branding_image(&cx.realm, id).await?.ok_or(CoreError::NotFound(EntityKind::Image))?;
+    let image =
+        cx.gateway.branding_image(&cx.realm, id).await?.ok_or(CoreError::NotFound(EntityKind::Image))?;
     Ok(Reply::File(image.bytes.to_vec()))
 }
 
 /// `DELETE branding/images/{id}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().delete_branding_image(&cx.actor, &cx.realm, cx.parameter("id")).await?;
+    cx.admin.delete_branding_image(cx.parameter("id")).await?;
     Ok(Reply::NoContent)
 }

@@ -4,7 +4,6 @@
 
 use axum::body::Bytes;
 use keyraft_core::identity::audit::changes;
-use keyraft_management::AdministrationExt as _;
 use serde_json::Value;
 
 use crate::{
@@ -77,7 +76,8 @@ impl Before {
     /// Reads the object again and stores the difference. The write has succeeded, so a failure is only logged.
     pub(crate) async fn record(self) {
         let Self { mut cx, read: operation, class, renamed, value: before } = self;
-        let Ok(Some(realm)) = cx.core.realm_by_id(&cx.realm.id).await else { return };
+        let Ok(Some(realm)) = cx.gateway.realm_by_id(&cx.realm.id).await else { return };
+        cx.admin = cx.admin.with_realm(&realm);
         cx.realm = realm;
         let after = match (read(operation, cx.clone()).await, renamed) {
             (Some(after), _) => after,
@@ -89,7 +89,7 @@ impl Before {
             (None, _) => Value::Null,
         };
         let changes = changes::between(&before, &after, class);
-        if let Err(error) = cx.core.admin().record_changes(&cx.actor, &cx.realm, &changes).await {
+        if let Err(error) = cx.admin.record_changes(&changes).await {
             tracing::warn!(%error, realm = cx.realm.name, "failed to record the values of a change");
         }
     }

@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, Field};
-use keyraft_management::{AdministrationExt as _, clients::KeystoreInput};
+use keyraft_management::clients::KeystoreInput;
 use keyraft_model::EntityKind;
 use keyraft_realm::representation::input::Input;
 
@@ -15,8 +15,7 @@ const FORMATS: [&str; 3] = ["JKS", "BCFKS", "PKCS12"];
 pub(crate) async fn download(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let input = input(&cx)?;
-    let admin = cx.core.admin();
-    let file = admin.export_client_keystore(&cx.actor, &cx.realm, &view.client, cx.parameter("attr"), &input);
+    let file = cx.admin.export_client_keystore(&view.client, cx.parameter("attr"), &input);
     Ok(Reply::File(file.await.map_err(refused)?))
 }
 
@@ -24,8 +23,7 @@ pub(crate) async fn download(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn generate_and_download(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let input = input(&cx)?;
-    let admin = cx.core.admin();
-    let file = admin.generate_client_keystore(&cx.actor, &cx.realm, &view, cx.parameter("attr"), &input);
+    let file = cx.admin.generate_client_keystore(&view, cx.parameter("attr"), &input);
     Ok(Reply::File(file.await.map_err(refused)?))
 }
 

@@ -1,7 +1,6 @@
 //! `clients/{id}/nodes`: a client's registered cluster nodes. These operations contact none of them.
 
 use keyraft_core::{Error as CoreError, Field};
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::EntityKind;
 use serde_json::Value;
 
@@ -16,18 +15,14 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     };
     let node = representation.get("node").and_then(Value::as_str);
     let node = node.ok_or_else(|| Error::plain("Node not found in params"))?;
-    cx.core.admin().add_client_node(&cx.actor, &cx.realm, &view.client, node).await.map_err(refused)?;
+    cx.admin.add_client_node(&view.client, node).await.map_err(refused)?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE …/{node}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    cx.core
-        .admin()
-        .remove_client_node(&cx.actor, &cx.realm, &view.client, cx.parameter("node"))
-        .await
-        .map_err(refused)?;
+    cx.admin.remove_client_node(&view.client, cx.parameter("node")).await.map_err(refused)?;
     Ok(Reply::NoContent)
 }
 

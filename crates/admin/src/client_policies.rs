@@ -2,7 +2,6 @@
 
 use http::StatusCode;
 use keyraft_core::Error as CoreError;
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::client_policy::PolicyList;
 use keyraft_realm::{
     client_policies::global_profiles, representation::input::Input, settings::registration_policies::POLICIES,
@@ -54,22 +53,14 @@ fn map_core_error(error: CoreError) -> Error {
 /// `PUT client-policies/policies`.
 pub(crate) async fn set_policies(cx: Context) -> Result<Reply, Error> {
     let representation = read_body(&cx, "Passing null clientPolicies not allowed")?;
-    cx.core
-        .admin()
-        .set_client_policies(&cx.actor, &cx.realm, &representation)
-        .await
-        .map_err(map_core_error)?;
+    cx.admin.set_client_policies(&representation).await.map_err(map_core_error)?;
     Ok(Reply::NoContent)
 }
 
 /// `PUT client-policies/profiles`.
 pub(crate) async fn set_profiles(cx: Context) -> Result<Reply, Error> {
     let representation = read_body(&cx, "Passing null clientProfiles not allowed")?;
-    cx.core
-        .admin()
-        .set_client_profiles(&cx.actor, &cx.realm, &representation)
-        .await
-        .map_err(map_core_error)?;
+    cx.admin.set_client_profiles(&representation).await.map_err(map_core_error)?;
     Ok(Reply::NoContent)
 }
 
@@ -94,7 +85,7 @@ fn registration_property(cx: &Context, mut property: Value) -> Value {
             property["options"] = scopes.chain(["openid"]).collect();
         }
         "allowed-protocol-mapper-types" => {
-            property["options"] = server_info::mapper_kinds(cx.core.features());
+            property["options"] = server_info::mapper_kinds(cx.gateway.features());
         }
         _ => {}
     }

@@ -1,7 +1,7 @@
 //! `client-scopes`.
 
 use keyraft_core::identity::actor::AdminResource;
-use keyraft_management::{AdministrationExt as _, client_scopes::ClientScopeInput};
+use keyraft_management::client_scopes::ClientScopeInput;
 use keyraft_realm::{admin_roles::Permission, representation::input::Input};
 use serde_json::{Value, json};
 
@@ -28,7 +28,7 @@ fn read_body(cx: &Context) -> Result<ClientScopeInput, Error> {
 /// `POST client-scopes`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let representation = read_body(&cx)?;
-    let scope = cx.core.admin().create_client_scope(&cx.actor, &cx.realm, &representation).await?;
+    let scope = cx.admin.create_client_scope(&representation).await?;
     Ok(cx.created(scope.id.as_str()))
 }
 
@@ -41,13 +41,13 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let id = cx.scope_from_path("client-scope-id", UNKNOWN)?.id.clone();
     let representation = read_body(&cx)?;
-    cx.core.admin().update_client_scope(&cx.actor, &cx.realm, &id, &representation).await?;
+    cx.admin.update_client_scope(&id, &representation).await?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE client-scopes/{client-scope-id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let id = cx.scope_from_path("client-scope-id", UNKNOWN)?.id.clone();
-    cx.core.admin().delete_client_scope(&cx.actor, &cx.realm, &id).await?;
+    cx.admin.delete_client_scope(&id).await?;
     Ok(Reply::NoContent)
 }

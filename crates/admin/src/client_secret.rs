@@ -1,6 +1,6 @@
 //! A client's secret and its service account.
 
-use keyraft_management::{AdministrationExt as _, admin_protections::hides_secrets};
+use keyraft_management::admin_protections::hides_secrets;
 use keyraft_model::Client;
 use keyraft_realm::client_secrets;
 use serde_json::json;
@@ -13,7 +13,7 @@ async fn client_with_secrets(cx: &Context) -> Result<Client, Error> {
     if hides_secrets(&cx.actor, &cx.realm, &view.client) {
         return Err(Error::forbidden());
     }
-    Ok(cx.core.admin().visible_client(&cx.actor, &cx.realm, &view.client).await?.client)
+    Ok(cx.admin.visible_client(&view.client).await?.client)
 }
 
 /// `GET …/client-secret`.
@@ -29,7 +29,7 @@ pub(crate) async fn regenerate(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let grace = cx.query.get("gracePeriod").map(str::parse).transpose();
     let grace = grace.map_err(|_| Error::plain("gracePeriod must be a number of seconds"))?;
-    let secret = cx.core.admin().renew_client_secret(&cx.actor, &cx.realm, &view, grace).await?;
+    let secret = cx.admin.renew_client_secret(&view, grace).await?;
     Ok(Reply::Json(json!({"type": "secret", "value": secret})))
 }
 
@@ -45,7 +45,7 @@ pub(crate) async fn rotated(cx: Context) -> Result<Reply, Error> {
 /// `DELETE …/client-secret/rotated`.
 pub(crate) async fn drop_rotated(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    cx.core.admin().drop_rotated_secret(&cx.actor, &cx.realm, &view).await?;
+    cx.admin.drop_rotated_secret(&view).await?;
     Ok(Reply::NoContent)
 }
 
@@ -59,6 +59,6 @@ pub(crate) async fn service_account(cx: Context) -> Result<Reply, Error> {
     }
     let gone =
         || Error::plain("The client's service account was deleted: update the client to make a new one");
-    let account = cx.core.service_account(&cx.realm, &client.id).await?.ok_or_else(gone)?;
+    let account = cx.gateway.service_account(&cx.realm, &client.id).await?.ok_or_else(gone)?;
     Ok(Reply::Json(json!(representation::user(&cx.realm, &account.user, Some(false)))))
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::{SessionKind, UserSession};
-use keyraft_management::AdministrationExt as _;
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, query::DEFAULT_MAX, reply::Reply, representation};
@@ -20,7 +19,7 @@ pub(crate) async fn offline_count(cx: Context) -> Result<Reply, Error> {
 
 async fn count_of_kind(cx: Context, kind: SessionKind) -> Result<Reply, Error> {
     let client = cx.client().await?;
-    let count = cx.core.admin().count_client_sessions(&cx.actor, &cx.realm, &client.client.id, kind).await?;
+    let count = cx.admin.count_client_sessions(&client.client.id, kind).await?;
     Ok(Reply::Json(json!({"count": count})))
 }
 
@@ -38,22 +37,18 @@ async fn list_reply(cx: Context, kind: SessionKind) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     let client = cx.client().await?;
     let max = page.max.unwrap_or(usize::MAX);
-    let sessions = cx
-        .core
-        .admin()
-        .list_client_sessions(&cx.actor, &cx.realm, &client.client.id, kind, page.first, max)
-        .await?;
+    let sessions = cx.admin.list_client_sessions(&client.client.id, kind, page.first, max).await?;
     represent(&cx, &sessions).await
 }
 
 async fn represent(cx: &Context, sessions: &[Arc<UserSession>]) -> Result<Reply, Error> {
     let ids = sessions.iter().flat_map(|session| session.clients.keys());
     let ids: Vec<_> = ids.filter(|id| cx.actor.sees_sessions_at(&cx.realm, id)).cloned().collect();
-    let names = cx.core.client_ids(&cx.realm, ids).await?;
+    let names = cx.gateway.client_ids(&cx.realm, ids).await?;
     let mut shown = Vec::with_capacity(sessions.len());
     for session in sessions {
         // The sessions of a deleted user are about to be removed.
-        let Some(user) = cx.core.user(&cx.realm, &session.user).await? else { continue };
+        let Some(user) = cx.gateway.user(&cx.realm, &session.user).await? else { continue };
         shown.push(representation::session(session, &user.user.username, &names));
     }
     Ok(Reply::Json(shown.into()))
@@ -61,9 +56,11 @@ async fn represent(cx: &Context, sessions: &[Arc<UserSession>]) -> Result<Reply,
 
 /// `GET client-session-stats`: the clients that have sessions. Counts are strings, as in Keycloak.
 pub(crate) async fn stats(cx: Context) -> Result<Reply, Error> {
-    let stats = cx.core.admin().client_session_stats(&cx.actor, &cx.realm).await?;
-    let names =
-        cx.core.client_ids(&cx.realm, stats.iter().map(|(id, _, _)| id.clone()).collect::<Vec<_>>()).await?;
+    let stats = cx.admin.client_session_stats().await?;
+    let names = cx
+        .gateway
+        .client_ids(&cx.realm, stats.iter().map(|(id, _, _)| id.clone()).collect::<Vec<_>>())
+        .await?;
     let shown = stats.iter().filter_map(|(id, active, offline)| {
         let client_id = names.get(id)?;
         Some(json!({

@@ -2,10 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::Error as CoreError;
-use keyraft_management::{
-    AdministrationExt as _,
-    clients::{ClientPatch, ClientSearch},
-};
+use keyraft_management::clients::{ClientPatch, ClientSearch};
 use keyraft_realm::admin_roles::Permission;
 use serde_json::json;
 
@@ -30,8 +27,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
         Some(part) if contains => ClientSearch::Containing(part),
         Some(client_id) => ClientSearch::Exact(client_id),
     };
-    let clients =
-        cx.core.admin().search_clients(&cx.actor, &cx.realm, search, page.offset(), page.limit()).await?;
+    let clients = cx.admin.search_clients(search, page.offset(), page.limit()).await?;
     Ok(Reply::Json(
         clients.iter().map(|client| representation::client(&cx.realm, client, &cx.actor)).collect(),
     ))
@@ -39,22 +35,21 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 
 /// `POST clients`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    let client =
-        cx.core.admin().create_client(&cx.actor, &cx.realm, &cx.input()?).await.map_err(map_core_error)?;
+    let client = cx.admin.create_client(&cx.input()?).await.map_err(map_core_error)?;
     Ok(cx.created(client.id.as_str()))
 }
 
 /// `GET clients/{client-uuid}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let visible = cx.core.admin().view_client(&cx.actor, &cx.realm, &view.client).await?;
+    let visible = cx.admin.view_client(&view.client).await?;
     Ok(Reply::Json(representation::client(&cx.realm, &visible, &cx.actor).into()))
 }
 
 /// `PUT clients/{client-uuid}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    cx.core.admin().update_client(&cx.actor, &cx.realm, &view, &cx.input()?).await.map_err(map_core_error)?;
+    cx.admin.update_client(&view, &cx.input()?).await.map_err(map_core_error)?;
     Ok(Reply::NoContent)
 }
 
@@ -62,14 +57,14 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn patch(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let patch = ClientPatch(crate::patch::read(&cx, "ClientRepresentation")?);
-    cx.core.admin().patch_client(&cx.actor, &cx.realm, &view, &patch).await.map_err(map_core_error)?;
+    cx.admin.patch_client(&view, &patch).await.map_err(map_core_error)?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE clients/{client-uuid}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    cx.core.admin().delete_client(&cx.actor, &cx.realm, &view).await.map_err(|error| match error {
+    cx.admin.delete_client(&view).await.map_err(|error| match error {
         CoreError::Invalid { rule, .. } => Error::Described(StatusCode::BAD_REQUEST, "invalid_request", rule),
         other => other.into(),
     })?;

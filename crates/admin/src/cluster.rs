@@ -1,6 +1,5 @@
 //! `GET /admin/cluster`: the status of the Raft cluster. Keycloak has no such endpoint.
 
-use keyraft_management::AdministrationExt as _;
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply};
@@ -8,7 +7,7 @@ use crate::{context::Context, error::Error, reply::Reply};
 /// `GET /admin/cluster`: only for full administrators of the `master` realm, because it reveals node names and
 /// addresses.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    let status = cx.core.admin().cluster_status(&cx.actor, &cx.realm).await?;
+    let status = cx.admin.cluster_status().await?;
     let alone = || json!({"summary": "This node is alone. You can lose 0.", "canLose": 0, "nodes": []});
     let document = status.map(|status| serde_json::to_value(status).unwrap_or(Value::Null));
     Ok(Reply::Json(document.unwrap_or_else(alone)))

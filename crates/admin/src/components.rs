@@ -3,7 +3,6 @@
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, Field};
 use keyraft_management::{
-    AdministrationExt as _,
     components::{self, AdaptedProvider, AdaptedSetting, ComponentInput},
     workflows::is_internal,
 };
@@ -72,12 +71,7 @@ fn read_body(cx: &Context) -> Result<ComponentInput, Error> {
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let representation = read_body(&cx)?;
     refuse_internal(representation.provider_type.as_deref())?;
-    let component = cx
-        .core
-        .admin()
-        .create_component(&cx.actor, &cx.realm, &representation)
-        .await
-        .map_err(map_core_error)?;
+    let component = cx.admin.create_component(&representation).await.map_err(map_core_error)?;
     Ok(cx.created(component.id.as_str()))
 }
 
@@ -90,18 +84,14 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
             "providerId, providerType: an update needs both, but one is missing; send them as GET returns them",
         ));
     }
-    cx.core
-        .admin()
-        .update_component(&cx.actor, &cx.realm, &id, &representation)
-        .await
-        .map_err(map_core_error)?;
+    cx.admin.update_component(&id, &representation).await.map_err(map_core_error)?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE components/{id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let id = writable_id(&cx)?;
-    cx.core.admin().delete_component(&cx.actor, &cx.realm, &id).await?;
+    cx.admin.delete_component(&id).await?;
     Ok(Reply::NoContent)
 }
 

@@ -1,7 +1,7 @@
 //! The composites of a role.
 
 use keyraft_core::RolesOf;
-use keyraft_management::{AdministrationExt as _, admin_protections::embedded, role_lists::RoleList};
+use keyraft_management::{admin_protections::embedded, role_lists::RoleList};
 use keyraft_model::{ClientUuid, Role};
 use keyraft_realm::representation::role::RoleRepresentation;
 
@@ -53,7 +53,7 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let body = read(&cx)?;
     let role = find_role(&cx, true).await?;
     let list = RoleList { holder: RolesOf::Role(&role.id), client: None };
-    cx.core.admin().grant_roles(&cx.actor, &cx.realm, list, &body?).await?;
+    cx.admin.grant_roles(list, &body?).await?;
     Ok(Reply::NoContent)
 }
 
@@ -62,7 +62,7 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let body = read(&cx)?;
     let role = find_role(&cx, true).await?;
     let list = RoleList { holder: RolesOf::Role(&role.id), client: None };
-    cx.core.admin().revoke_roles(&cx.actor, &cx.realm, list, &body?).await?;
+    cx.admin.revoke_roles(list, &body?).await?;
     Ok(Reply::NoContent)
 }
 

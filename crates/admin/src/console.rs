@@ -26,8 +26,8 @@ pub(crate) async fn whoami(cx: Context) -> Result<Reply, Error> {
     let (realm, actor) = match cx.query.filled("currentRealm") {
         None => (own.clone(), cx.actor),
         Some(name) => {
-            let realm = cx.core.realm(name).await?.ok_or_else(|| Error::not_found("Realm not found"))?;
-            let actor = cx.core.administrator(&cx.principal, &realm).await?;
+            let realm = cx.gateway.realm(name).await?.ok_or_else(|| Error::not_found("Realm not found"))?;
+            let actor = cx.gateway.administrator(&cx.principal, &realm).await?;
             (realm, actor)
         }
     };

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use axum::body::Bytes;
 use http::{HeaderMap, header};
 use keyraft_core::{
-    ClientView, Core, RealmView, UserRecord,
+    ClientView, RealmView, UserRecord,
     directory::ReadPurpose,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_gateway::Gateway;
+use keyraft_management::CheckedOperations;
 use keyraft_model::{ClientUuid, GroupId, ScopeId, UserId};
-use keyraft_oidc::Oidc;
 use keyraft_realm::{
     admin_roles::{Permission, Principal},
     representation::input::Input,
@@ -30,10 +31,10 @@ use crate::{
 /// An authenticated and authorized request.
 #[derive(Clone)]
 pub(crate) struct Context {
-    /// The operations on identities.
-    pub(crate) core: Core,
-    /// The OpenID Connect service.
-    pub(crate) oidc: Oidc,
+    /// The server, for reads.
+    pub(crate) gateway: Gateway,
+    /// The operations of `actor` in `realm`.
+    pub(crate) admin: CheckedOperations,
     /// The authenticated user and the client that their token was issued to.
     pub(crate) principal: Principal,
     /// Whether their token is from an impersonated session.
@@ -156,7 +157,7 @@ impl Context {
     /// 404.
     pub(crate) async fn user(&self) -> Result<Arc<UserRecord>, Error> {
         let id = UserId::from(self.parameter("user-id"));
-        let found = self.core.current_user(&self.realm, &id, ReadPurpose::Administration).await?;
+        let found = self.gateway.current_user(&self.realm, &id, ReadPurpose::Administration).await?;
         found.ok_or_else(|| Error::not_found("User not found"))
     }
 
@@ -166,7 +167,7 @@ impl Context {
     /// 404; 403.
     pub(crate) async fn client(&self) -> Result<Arc<ClientView>, Error> {
         let client = self.client_from_path("client-uuid", "Could not find client").await?;
-        if self.writes && self.core.is_management(&self.realm, &client.client.id).await? {
+        if self.writes && self.gateway.is_management(&self.realm, &client.client.id).await? {
             return Err(Error::forbidden());
         }
         Ok(client)
@@ -182,7 +183,7 @@ impl Context {
         message: &str,
     ) -> Result<Arc<ClientView>, Error> {
         let id = ClientUuid::from(self.parameter(variable));
-        self.core.client_by_id(&self.realm, &id).await?.ok_or_else(|| Error::not_found(message))
+        self.gateway.client_by_id(&self.realm, &id).await?.ok_or_else(|| Error::not_found(message))
     }
 
     /// Returns the group whose id is in the path parameter `variable`.

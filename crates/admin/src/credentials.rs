@@ -3,7 +3,7 @@
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, Field, auth::passwords::NewPassword};
 use keyraft_crypto::Secret;
-use keyraft_management::{AdministrationExt as _, users::CredentialInput};
+use keyraft_management::users::CredentialInput;
 use keyraft_model::CredentialId;
 use keyraft_realm::federation;
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ use crate::{context::Context, error::Error, reply::Reply, representation};
 /// `GET …/credentials`: the metadata of each credential, never its secret.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let held = cx.core.list_credentials(&cx.actor, &cx.realm, &record.user.id).await?;
+    let held = cx.admin.list_credentials(&record.user.id).await?;
     Ok(Reply::Json(
         held.iter().map(|credential| Value::Object(representation::credential(credential))).collect(),
     ))
@@ -23,14 +23,14 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let id = CredentialId::from(cx.parameter("credentialId"));
-    to_reply(cx.core.delete_credential(&cx.actor, &cx.realm, &record.user.id, &id).await)
+    to_reply(cx.admin.delete_credential(&record.user.id, &id).await)
 }
 
 /// `POST …/credentials/{id}/moveToFirst`.
 pub(crate) async fn move_to_first(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let id = CredentialId::from(cx.parameter("credentialId"));
-    to_reply(cx.core.admin().move_credential(&cx.actor, &cx.realm, &record.user.id, &id, None).await)
+    to_reply(cx.admin.move_credential(&record.user.id, &id, None).await)
 }
 
 /// `POST …/credentials/{id}/moveAfter/{other}`.
@@ -38,7 +38,7 @@ pub(crate) async fn move_after(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let id = CredentialId::from(cx.parameter("credentialId"));
     let behind = CredentialId::from(cx.parameter("newPreviousCredentialId"));
-    to_reply(cx.core.admin().move_credential(&cx.actor, &cx.realm, &record.user.id, &id, Some(&behind)).await)
+    to_reply(cx.admin.move_credential(&record.user.id, &id, Some(&behind)).await)
 }
 
 /// `PUT …/credentials/{id}/userLabel`: the body is the label itself.
@@ -47,7 +47,7 @@ pub(crate) async fn label(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let id = CredentialId::from(cx.parameter("credentialId"));
     let label = std::str::from_utf8(&cx.body).map_err(|_| Error::plain("The label is not UTF-8"))?;
-    to_reply(cx.core.label_credential(&cx.actor, &cx.realm, &record.user.id, &id, label).await)
+    to_reply(cx.admin.label_credential(&record.user.id, &id, label).await)
 }
 
 fn to_reply(done: Result<(), CoreError>) -> Result<Reply, Error> {
@@ -65,7 +65,7 @@ pub(crate) async fn reset_password(cx: Context) -> Result<Reply, Error> {
     let input: CredentialInput = cx.input().map_err(|error| error.on_empty_body(missing))?;
     let password = Secret::new(input.value.as_deref().ok_or_else(missing)?);
     let new = NewPassword { password, temporary: input.temporary.unwrap_or(false) };
-    cx.core.admin().reset_password(&cx.actor, &cx.realm, &record, new).await.map_err(refused)?;
+    cx.admin.reset_password(&record, new).await.map_err(refused)?;
     Ok(Reply::NoContent)
 }
 

@@ -1,6 +1,6 @@
 //! `default-groups`: the groups that every new user joins.
 
-use keyraft_management::{AdministrationExt as _, groups::visible_defaults};
+use keyraft_management::groups::visible_defaults;
 use serde_json::Value;
 
 use crate::{
@@ -30,10 +30,6 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
 
 async fn set(cx: Context, is_default: bool) -> Result<Reply, Error> {
     let group = cx.group_from_path("groupId", "Group not found")?;
-    cx.core
-        .admin()
-        .set_default_group(&cx.actor, &cx.realm, &group.id, is_default)
-        .await
-        .map_err(map_not_found)?;
+    cx.admin.set_default_group(&group.id, is_default).await.map_err(map_not_found)?;
     Ok(Reply::NoContent)
 }

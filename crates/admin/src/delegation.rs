@@ -1,9 +1,10 @@
 //! Admits callers whom a fine-grained permission allows what their admin roles do not.
 
 use keyraft_core::{
-    Core, RealmView,
+    RealmView,
     identity::actor::{Actor, AdminResource, EntityCollection, PermissionTarget},
 };
+use keyraft_gateway::Gateway;
 use keyraft_model::RoleId;
 use keyraft_realm::admin_roles::Permission;
 
@@ -14,7 +15,7 @@ use crate::{
 
 /// Whether a grant gives the route's permission on the entity in its path.
 pub(crate) async fn admits(
-    core: &Core,
+    gateway: &Gateway,
     realm: &RealmView,
     actor: &Actor,
     route: &Route,
@@ -49,7 +50,7 @@ pub(crate) async fn admits(
     let PermissionTarget::User(id) = &target else {
         return Ok(actor.may(realm, permission, target.resource(None)));
     };
-    let record = core.user(realm, id).await?;
+    let record = gateway.user(realm, id).await?;
     Ok(actor.may(
         realm,
         permission,

@@ -1,6 +1,5 @@
 //! `deleted-clients`: the clients that can be restored.
 
-use keyraft_management::AdministrationExt as _;
 use serde_json::json;
 
 use crate::{context::Context, error::Error, query::DEFAULT_MAX, reply::Reply};
@@ -9,19 +8,17 @@ use crate::{context::Context, error::Error, query::DEFAULT_MAX, reply::Reply};
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     let max = page.limit().unwrap_or(i64::MAX);
-    Ok(Reply::Json(json!(
-        cx.core.admin().list_deleted_clients(&cx.actor, &cx.realm, page.offset(), max).await?
-    )))
+    Ok(Reply::Json(json!(cx.admin.list_deleted_clients(page.offset(), max).await?)))
 }
 
 /// `POST deleted-clients/{id}/restore`.
 pub(crate) async fn restore(cx: Context) -> Result<Reply, Error> {
-    let restored = cx.core.admin().restore_client(&cx.actor, &cx.realm, &cx.parameter("id").into()).await?;
+    let restored = cx.admin.restore_client(&cx.parameter("id").into()).await?;
     Ok(Reply::Json(json!({"id": restored.id, "warnings": restored.warnings})))
 }
 
 /// `DELETE deleted-clients/{id}`.
 pub(crate) async fn purge(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().purge_deleted_client(&cx.actor, &cx.realm, &cx.parameter("id").into()).await?;
+    cx.admin.purge_deleted_client(&cx.parameter("id").into()).await?;
     Ok(Reply::NoContent)
 }

@@ -15,12 +15,9 @@ use keyraft_core::{
     RealmView,
     identity::actor::{Actor, AdminResource, RequestInfo},
 };
-use keyraft_management::AdministrationExt as _;
+use keyraft_gateway::Gateway;
 use keyraft_model::{ClientUuid, GroupId, OrganizationId, ScopeId, UserId};
-use keyraft_oidc::{
-    Oidc,
-    bearer::{self, Bearer, BearerError},
-};
+use keyraft_oidc::bearer::{self, Bearer, BearerError};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_web::RequestOrigin;
 use percent_encoding::percent_decode_str;
@@ -37,7 +34,7 @@ use crate::{
 };
 
 /// Handles a request to the admin API.
-pub(crate) async fn serve(State(oidc): State<Oidc>, request: Request) -> Response {
+pub(crate) async fn serve(State(gateway): State<Gateway>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
     if parts.method == Method::OPTIONS {
         return bearer::preflight(&parts.headers, routes::cors_methods(&parts.headers));
@@ -49,23 +46,23 @@ pub(crate) async fn serve(State(oidc): State<Oidc>, request: Request) -> Respons
         .into_response();
     };
     let cors_origin = bearer::foreign_origin(&origin, &parts.headers).cloned();
-    let response = match authenticate(&oidc, &origin, &parts).await {
+    let response = match authenticate(&gateway, &origin, &parts).await {
         Err(error) => {
             let response = error.into_response();
             // A 401 reveals nothing, and a script must be able to read it to know that its token has expired.
             let cors_origin = cors_origin.filter(|_| response.status() == StatusCode::UNAUTHORIZED);
             return with_cors(response, cors_origin);
         }
-        Ok(bearer) => dispatch(&oidc, origin, bearer, parts, body).await,
+        Ok(bearer) => dispatch(&gateway, origin, bearer, parts, body).await,
     };
     with_cors(response.unwrap_or_else(Error::into_response), cors_origin)
 }
 
-async fn authenticate(oidc: &Oidc, origin: &RequestOrigin, parts: &Parts) -> Result<Bearer, Error> {
+async fn authenticate(gateway: &Gateway, origin: &RequestOrigin, parts: &Parts) -> Result<Bearer, Error> {
     let method = &parts.method;
     let path = parts.uri.path();
-    match bearer::bearer_or_holder(oidc, origin, &parts.headers, method, path).await {
-        Ok(bearer) if bearer.is_for_admin_api(oidc) => Ok(bearer),
+    match bearer::bearer_or_holder(gateway.oidc(), origin, &parts.headers, method, path).await {
+        Ok(bearer) if bearer.is_for_admin_api(gateway.oidc()) => Ok(bearer),
         Ok(bearer) => {
             let client = &bearer.client.client.client_id;
             let scope = keyraft_realm::admin_protections::SCOPE;
@@ -97,7 +94,7 @@ fn with_cors(mut response: Response, origin: Option<HeaderValue>) -> Response {
 }
 
 async fn dispatch(
-    oidc: &Oidc,
+    gateway: &Gateway,
     origin: RequestOrigin,
     bearer: Bearer,
     parts: Parts,
@@ -106,33 +103,33 @@ async fn dispatch(
     let path = segments(parts.uri.path()).ok_or_else(Error::no_path)?;
     let realm = match path.get(2) {
         Some(name) if path[1] == "realms" => {
-            let realm = oidc.core.realm(name).await?.ok_or_else(|| Error::not_found("Realm not found."))?;
-            oidc.core.admin().with_admin_permissions_client(realm).await
+            let realm = gateway.realm(name).await?.ok_or_else(|| Error::not_found("Realm not found."))?;
+            gateway.with_admin_permissions_client(realm).await
         }
         _ => Arc::clone(&bearer.realm),
     };
-    bearer.require_administration_of(oidc, &realm).await?;
-    let principal = bearer.principal(oidc).await?;
+    bearer.require_administration_of(gateway.oidc(), &realm).await?;
+    let principal = bearer.principal(gateway.oidc()).await?;
     let request = RequestInfo {
         ip: origin.client_ip.to_string(),
         issuer: Some(origin.issuer(&realm.settings)),
         resource_path: resource_path(parts.uri.path()),
     };
-    let actor = oidc.core.administrator(&principal, &realm).await?.with_request(request);
-    let missing_parent = async || missing_parent(oidc, &realm, &actor, &path).await;
+    let actor = gateway.administrator(&principal, &realm).await?.with_request(request);
+    let missing_parent = async || missing_parent(gateway, &realm, &actor, &path).await;
     let (route, parameters) = match routes::find(parts.method.as_str(), &path) {
         Match::Row(route, parameters) => (route, parameters),
         Match::NotFound => return Err(missing_parent().await?.unwrap_or_else(Error::no_path)),
         Match::WrongMethod => return Err(missing_parent().await?.unwrap_or_else(Error::wrong_method)),
     };
     let is_delegated = !actor.has(route.permission);
-    if is_delegated && !Box::pin(delegation::admits(&oidc.core, &realm, &actor, route, &parameters)).await? {
-        return Err(denied(oidc, &realm, &actor, &parameters).await?);
+    if is_delegated && !Box::pin(delegation::admits(gateway, &realm, &actor, route, &parameters)).await? {
+        return Err(denied(gateway, &realm, &actor, &parameters).await?);
     }
     let Some(operation) = route.operation else { return Err(unbuilt::not_implemented(route)) };
     let mut context = Context {
-        core: oidc.core.clone(),
-        oidc: oidc.clone(),
+        gateway: gateway.clone(),
+        admin: gateway.operations(actor.clone(), Arc::clone(&realm)),
         principal,
         is_impersonated: bearer.session.as_deref().is_some_and(keyraft_core::auth::sources::is_impersonated),
         realm,
@@ -177,7 +174,7 @@ pub(crate) fn segments(path: &str) -> Option<Vec<String>> {
 /// Returns 403, or 404 for a missing user, client or organization if the caller may list them and could find out
 /// anyway.
 async fn denied(
-    oidc: &Oidc,
+    gateway: &Gateway,
     realm: &RealmView,
     actor: &Actor,
     parameters: &Parameters,
@@ -185,14 +182,14 @@ async fn denied(
     if let Some(id) = parameters
         .get("user-id")
         .filter(|_| actor.may(realm, Permission::QueryUsers, AdminResource::AllUsers))
-        && oidc.core.user(realm, &UserId::from(id.as_str())).await?.is_none()
+        && gateway.user(realm, &UserId::from(id.as_str())).await?.is_none()
     {
         return Ok(Error::not_found("User not found"));
     }
     if let Some(id) = parameters
         .get("client-uuid")
         .filter(|_| actor.may(realm, Permission::QueryClients, AdminResource::AllClients))
-        && oidc.core.client_by_id(realm, &ClientUuid::from(id.as_str())).await?.is_none()
+        && gateway.client_by_id(realm, &ClientUuid::from(id.as_str())).await?.is_none()
     {
         return Ok(Error::not_found("Could not find client"));
     }
@@ -210,7 +207,7 @@ async fn denied(
 ///
 /// Only callers who may list such resources get it, which prevents id enumeration.
 async fn missing_parent(
-    oidc: &Oidc,
+    gateway: &Gateway,
     realm: &RealmView,
     actor: &Actor,
     path: &[String],
@@ -229,8 +226,8 @@ async fn missing_parent(
         return Ok(None);
     }
     let missing = match kind.as_str() {
-        "users" if oidc.core.user(realm, &UserId::from(id)).await?.is_none() => "User not found",
-        "clients" if oidc.core.client_by_id(realm, &ClientUuid::from(id)).await?.is_none() => {
+        "users" if gateway.user(realm, &UserId::from(id)).await?.is_none() => "User not found",
+        "clients" if gateway.client_by_id(realm, &ClientUuid::from(id)).await?.is_none() => {
             "Could not find client"
         }
         "groups" if realm.groups.find(&GroupId::from(id)).is_none() => "Could not find group by id",

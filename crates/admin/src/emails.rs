@@ -2,10 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::services::mail::MailError;
-use keyraft_management::{
-    AdministrationExt as _,
-    emails::{LinkAction, LinkOptions},
-};
+use keyraft_management::emails::{LinkAction, LinkOptions};
 use keyraft_model::Attributes;
 use keyraft_oidc::emails::EmailRequest;
 
@@ -20,18 +17,13 @@ pub(crate) async fn execute_actions(cx: Context) -> Result<Reply, Error> {
         Err(Error::Body(JsonFault::Empty)) => Vec::new(),
         Err(error) => {
             // Errors about the user and the query come before those about the body.
-            cx.core.admin().check_action_email(&cx.actor, &cx.realm, &record, &options, &cx.email()).await?;
+            cx.admin.check_action_email(&record, &options, &cx.email()).await?;
             return Err(error);
         }
     };
     let actions = listed.iter().filter_map(|action| action.as_str().map(str::to_owned)).collect();
     let action = LinkAction::Execute(actions);
-    actions_reply(
-        cx.core
-            .admin()
-            .send_action_email(&cx.actor, &cx.realm, &record, action, &options, &cx.email())
-            .await?,
-    )
+    actions_reply(cx.admin.send_action_email(&record, action, &options, &cx.email()).await?)
 }
 
 /// `PUT users/{id}/reset-password-email`: emails the user a link to set a new password.
@@ -39,12 +31,7 @@ pub(crate) async fn reset_password(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let options = link_options(&cx)?;
     let action = LinkAction::ResetPassword;
-    actions_reply(
-        cx.core
-            .admin()
-            .send_action_email(&cx.actor, &cx.realm, &record, action, &options, &cx.email())
-            .await?,
-    )
+    actions_reply(cx.admin.send_action_email(&record, action, &options, &cx.email()).await?)
 }
 
 /// `PUT users/{id}/send-verify-email`: emails the user a link to verify their email address.
@@ -52,11 +39,7 @@ pub(crate) async fn verify(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let options = link_options(&cx)?;
     let action = LinkAction::VerifyEmail;
-    let sent = cx
-        .core
-        .admin()
-        .send_action_email(&cx.actor, &cx.realm, &record, action, &options, &cx.email())
-        .await?;
+    let sent = cx.admin.send_action_email(&record, action, &options, &cx.email()).await?;
     sent.map(|()| Reply::NoContent).map_err(|_| failed("Failed to send verify email".to_owned()))
 }
 
@@ -65,11 +48,7 @@ pub(crate) async fn test_connection(cx: Context) -> Result<Reply, Error> {
     let input = cx.object("{t}")?;
     let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
     let settings: Attributes = input.iter().map(|(name, value)| (name.clone(), text(value))).collect();
-    let sent = cx
-        .core
-        .admin()
-        .send_test_email(&cx.actor, &cx.realm, settings, &cx.principal.user.user, &cx.email())
-        .await?;
+    let sent = cx.admin.send_test_email(settings, &cx.principal.user.user, &cx.email()).await?;
     sent.map(|()| Reply::NoContent).map_err(|_| failed("Failed to send email".to_owned()))
 }
 

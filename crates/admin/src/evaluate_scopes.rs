@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use keyraft_core::{ClientView, RolesOf, UserRecord};
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ClientScope, ClientUuid, ProtocolMapper, Role, UserId};
 use keyraft_oidc::{
     example::{ExampleKind, ExampleRequest, example},
@@ -41,7 +40,7 @@ pub(crate) async fn saml_response(cx: Context) -> Result<Reply, Error> {
         user: &user,
         scope: cx.query.get("scope"),
     };
-    let xml = keyraft_saml::example::response(&cx.core, request).await?;
+    let xml = cx.gateway.saml_example(request).await?;
     let missing = || Error::not_found("Could not generate a SAML response for the given user and client");
     Ok(Reply::Json(xml.ok_or_else(missing)?.into()))
 }
@@ -49,8 +48,7 @@ pub(crate) async fn saml_response(cx: Context) -> Result<Reply, Error> {
 /// Returns the user of an example. It reveals their attributes, so the caller must be allowed to view them.
 async fn example_user(cx: &Context, client: &ClientView) -> Result<Arc<UserRecord>, Error> {
     let user = cx.query.filled("userId").ok_or_else(|| Error::not_found("No userId provided"))?;
-    let user =
-        cx.core.admin().example_token_user(&cx.actor, &cx.realm, &client.client, &UserId::from(user)).await?;
+    let user = cx.admin.example_token_user(&client.client, &UserId::from(user)).await?;
     user.ok_or_else(|| Error::not_found("No user found"))
 }
 
@@ -76,22 +74,22 @@ async fn generate_example(cx: &Context, kind: ExampleKind) -> Result<Reply, Erro
         scope: cx.query.get("scope"),
     };
     let Some(audience) = audience(cx).await?.filter(|_| kind != ExampleKind::UserInfo) else {
-        return Ok(Reply::Json(example(&cx.oidc, case, kind).await?));
+        return Ok(Reply::Json(example(cx.gateway.oidc(), case, kind).await?));
     };
-    let access = example(&cx.oidc, case, ExampleKind::AccessToken).await?;
+    let access = example(cx.gateway.oidc(), case, ExampleKind::AccessToken).await?;
     let narrowed = narrowed(access, &audience)
         .ok_or_else(|| Error::not_found(&format!("Requested audience not available: {audience}")))?;
     Ok(Reply::Json(if kind == ExampleKind::AccessToken {
         narrowed
     } else {
-        example(&cx.oidc, case, kind).await?
+        example(cx.gateway.oidc(), case, kind).await?
     }))
 }
 
 /// Returns the client named by the `audience` parameter. An unknown client is ignored.
 async fn audience(cx: &Context) -> Result<Option<String>, Error> {
     let Some(named) = cx.query.filled("audience") else { return Ok(None) };
-    Ok(cx.core.client(&cx.realm, named).await?.map(|client| client.client.client_id.clone()))
+    Ok(cx.gateway.client(&cx.realm, named).await?.map(|client| client.client.client_id.clone()))
 }
 
 /// Restricts an access token to one audience and drops other clients' roles; `None` if the token lacks that audience.

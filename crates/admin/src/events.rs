@@ -4,11 +4,8 @@ use keyraft_core::{
     Error as CoreError, Field,
     services::events::{EventFilter, represent},
 };
-use keyraft_management::{
-    AdministrationExt as _,
-    events::{AdminFilter, LONGEST_PAGE},
-};
-use keyraft_model::{EventType, OperationType, ResourceType};
+use keyraft_management::events::{AdminFilter, LONGEST_PAGE};
+use keyraft_model::{EventType, OperationType, ResourceType, UnixMs};
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, query::Query, reply::Reply, representation};
@@ -21,12 +18,10 @@ pub(crate) async fn config(cx: Context) -> Result<Reply, Error> {
 /// `PUT events/config`.
 pub(crate) async fn set_config(cx: Context) -> Result<Reply, Error> {
     let input = cx.input()?;
-    cx.core.admin().update_event_settings(&cx.actor, &cx.realm, &input).await.map_err(
-        |error| match error {
-            CoreError::Invalid { field: Field::EventsListeners, rule } => Error::plain(rule),
-            other => other.into(),
-        },
-    )?;
+    cx.admin.update_event_settings(&input).await.map_err(|error| match error {
+        CoreError::Invalid { field: Field::EventsListeners, rule } => Error::plain(rule),
+        other => other.into(),
+    })?;
     Ok(Reply::NoContent)
 }
 
@@ -35,24 +30,24 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(LONGEST_PAGE))?;
     let named = enum_values(&cx.query, "type", EventType::from_name)?;
     let (from, to) = dates(&cx.query)?;
-    let text = |name: &str| cx.query.get(name).unwrap_or_default().to_owned();
+    let text = |name: &str| cx.query.get(name).filter(|value| !value.is_empty()).map(str::to_owned);
     let filter = EventFilter {
         client_id: text("client"),
-        user_id: text("user"),
+        user_id: text("user").map(Into::into),
         ip: text("ipAddress"),
-        from: from.unwrap_or(i64::MIN),
-        to: to.unwrap_or(i64::MAX),
+        from: from.map(UnixMs),
+        to: to.map(UnixMs),
         ascending: ascending(&cx.query)?,
         ..EventFilter::default()
     };
     let max = page.max.unwrap_or(usize::MAX);
-    let found = cx.core.admin().list_events(&cx.actor, &cx.realm, filter, &named, page.first, max).await?;
+    let found = cx.admin.list_events(filter, &named, page.first, max).await?;
     Ok(Reply::Json(found.iter().map(represent).collect()))
 }
 
 /// `DELETE events`.
 pub(crate) async fn clear(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().clear_events(&cx.actor, &cx.realm).await?;
+    cx.admin.clear_events().await?;
     Ok(Reply::NoContent)
 }
 
@@ -74,13 +69,13 @@ pub(crate) async fn list_admin(cx: Context) -> Result<Reply, Error> {
         ascending: ascending(&cx.query)?,
     };
     let max = page.max.unwrap_or(usize::MAX);
-    let found = cx.core.admin().list_admin_events(&cx.actor, &cx.realm, &filter, page.first, max).await?;
+    let found = cx.admin.list_admin_events(&filter, page.first, max).await?;
     Ok(Reply::Json(found.iter().map(|event| Value::from(representation::plain(event))).collect()))
 }
 
 /// `DELETE admin-events`.
 pub(crate) async fn clear_admin(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().clear_admin_events(&cx.actor, &cx.realm).await?;
+    cx.admin.clear_admin_events().await?;
     Ok(Reply::NoContent)
 }
 

@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::Error as CoreError;
-use keyraft_management::{AdministrationExt as _, federated_identities};
+use keyraft_management::federated_identities;
 use serde_json::json;
 
 use crate::{context::Context, error::Error, reply::Reply};
@@ -19,8 +19,7 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let input = cx.input()?;
     let provider = cx.parameter("provider");
-    let linked =
-        cx.core.admin().add_federated_identity(&cx.actor, &cx.realm, &record, provider, &input).await;
+    let linked = cx.admin.add_federated_identity(&record, provider, &input).await;
     linked.map_err(|error| match error {
         CoreError::Conflict { .. } => {
             let message = "User is already linked with provider".to_owned();
@@ -34,11 +33,7 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
 /// `DELETE …/{provider}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let unlinked = cx
-        .core
-        .admin()
-        .remove_federated_identity(&cx.actor, &cx.realm, &record, cx.parameter("provider"))
-        .await;
+    let unlinked = cx.admin.remove_federated_identity(&record, cx.parameter("provider")).await;
     unlinked.map_err(|error| match error {
         CoreError::NotFound(_) => Error::not_found("Link not found"),
         other => other.into(),

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, identity::actor::AdminResource};
-use keyraft_management::{AdministrationExt as _, groups::representation::ShownRoles};
+use keyraft_management::groups::representation::ShownRoles;
 use keyraft_model::{Group, GroupId};
 use keyraft_realm::{admin_roles::Permission, representation::group::GroupRepresentation};
 use serde_json::{Value, json};
@@ -31,7 +31,7 @@ pub(crate) async fn shown_roles<'a>(cx: &'a Context, groups: &[&Group]) -> Resul
     if cx.actor.has_grants() && !groups.iter().all(is_shown_by_role) {
         clients.retain(|id| cx.may(Permission::ViewClients, AdminResource::Client(id)));
     }
-    let client_ids = cx.core.client_ids(&cx.realm, clients).await?;
+    let client_ids = cx.gateway.client_ids(&cx.realm, clients).await?;
     Ok(ShownRoles { client_ids, viewer: Some(&cx.actor) })
 }
 
@@ -165,7 +165,7 @@ fn contains_pattern(name: &str, pattern: &str) -> bool {
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     // As in Keycloak, `query-groups` counts hidden groups too, except with version 2 of admin permissions.
     let is_filtered = cx.actor.has_grants()
-        && cx.core.admin_permissions_enabled(&cx.realm.settings)
+        && cx.gateway.admin_permissions_enabled(&cx.realm.settings)
         && !cx.actor.has(Permission::ViewGroups);
     let is_top = cx.query.flag("top") == Some(true);
     let counted = |groups: Vec<&Group>| {
@@ -188,7 +188,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     if let Some(moved) = move_if_existing(&cx, &input, None).await? {
         return Ok(moved);
     }
-    let group = cx.core.admin().create_group(&cx.actor, &cx.realm, None, &input).await?;
+    let group = cx.admin.create_group(None, &input).await?;
     Ok(cx.created(group.id.as_str()))
 }
 
@@ -199,8 +199,8 @@ pub(crate) async fn add_child(cx: Context) -> Result<Reply, Error> {
     if let Some(moved) = move_if_existing(&cx, &input, Some(&parent)).await? {
         return Ok(moved);
     }
-    let group = cx.core.admin().create_group(&cx.actor, &cx.realm, Some(&parent), &input).await?;
-    let realm = cx.core.realm(&cx.realm.name).await?.ok_or_else(Error::no_path)?;
+    let group = cx.admin.create_group(Some(&parent), &input).await?;
+    let realm = cx.gateway.realm(&cx.realm.name).await?.ok_or_else(Error::no_path)?;
     let shape = GroupShape { full: Some(&ShownRoles::default()), counted: false, access: Some(&cx.actor) };
     let shown = representation::group(&realm, &group, shape);
     let address = format!(
@@ -224,7 +224,7 @@ async fn move_if_existing(
         .groups
         .find(&GroupId::from(id))
         .ok_or_else(|| Error::not_found("Could not find child by id"))?;
-    cx.core.admin().move_group(&cx.actor, &cx.realm, group, parent, input).await?;
+    cx.admin.move_group(group, parent, input).await?;
     Ok(Some(Reply::NoContent))
 }
 
@@ -243,14 +243,14 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     if input.id.as_deref().is_some_and(|id| id != group.id.as_str()) {
         return Err(Error::message("Invalid group id"));
     }
-    cx.core.admin().update_group(&cx.actor, &cx.realm, group, &input).await?;
+    cx.admin.update_group(group, &input).await?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE groups/{group-id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let group = cx.group_from_path("group-id", "Could not find group by id")?;
-    cx.core.admin().delete_group(&cx.actor, &cx.realm, group).await?;
+    cx.admin.delete_group(group).await?;
     Ok(Reply::NoContent)
 }
 
@@ -281,8 +281,7 @@ pub(crate) async fn children(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn members(cx: Context) -> Result<Reply, Error> {
     let group = cx.group_from_path("group-id", "Could not find group by id")?;
     let page = cx.query.page(Some(DEFAULT_MAX))?;
-    let members =
-        cx.core.admin().list_members(&cx.actor, &cx.realm, &group.id, page.offset(), page.limit()).await?;
+    let members = cx.admin.list_members(&group.id, page.offset(), page.limit()).await?;
     users::list_reply(&cx, &members, false).await
 }
 

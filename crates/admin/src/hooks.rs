@@ -1,6 +1,6 @@
 //! `hooks`: the endpoints that a realm's logins and token requests call.
 
-use keyraft_management::{AdministrationExt as _, endpoints::RotationInput};
+use keyraft_management::endpoints::RotationInput;
 use keyraft_realm::{
     endpoints::{SignedEndpoint as _, find},
     hooks::Hook,
@@ -16,7 +16,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 
 /// `POST hooks`. The response is the only one that has this secret.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    let hook = cx.core.admin().create_hook(&cx.actor, &cx.realm, &cx.input()?).await?;
+    let hook = cx.admin.create_hook(&cx.input()?).await?;
     let mut shown = hook.representation();
     shown["secret"] = hook.secrets.current.as_str().into();
     Ok(Reply::CreatedWith(cx.child_url(&hook.name), shown))
@@ -29,27 +29,26 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 
 /// `PUT hooks/{name}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().update_hook(&cx.actor, &cx.realm, cx.parameter("name"), &cx.input()?).await?;
+    cx.admin.update_hook(cx.parameter("name"), &cx.input()?).await?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE hooks/{name}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().delete_hook(&cx.actor, &cx.realm, cx.parameter("name")).await?;
+    cx.admin.delete_hook(cx.parameter("name")).await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST hooks/{name}/secret`. The body is optional.
 pub(crate) async fn rotate(cx: Context) -> Result<Reply, Error> {
     let input = if cx.body.is_empty() { RotationInput::default() } else { cx.input()? };
-    let secret =
-        cx.core.admin().rotate_hook_secret(&cx.actor, &cx.realm, cx.parameter("name"), &input).await?;
+    let secret = cx.admin.rotate_hook_secret(cx.parameter("name"), &input).await?;
     Ok(Reply::Json(json!({"secret": secret})))
 }
 
 /// `POST hooks/{name}/test`: the result of a test call.
 pub(crate) async fn test(cx: Context) -> Result<Reply, Error> {
-    let test = cx.core.admin().test_hook(&cx.actor, &cx.realm, cx.parameter("name")).await?;
+    let test = cx.admin.test_hook(cx.parameter("name")).await?;
     let mut shown = json!({"success": test.error.is_none(), "durationMs": test.duration.as_millis()});
     if let Some(error) = test.error {
         shown["error"] = error.to_string().into();

@@ -7,7 +7,6 @@ pub(crate) use configs::{import, upload_certificate};
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, Field};
 use keyraft_management::{
-    AdministrationExt as _,
     admin_protections::embedded,
     identity_providers::{self, IdentityProviderInput},
 };
@@ -113,11 +112,7 @@ fn map_core_error(error: CoreError) -> Error {
 /// `POST instances`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let representation = read_body(&cx)?;
-    cx.core
-        .admin()
-        .create_identity_provider(&cx.actor, &cx.realm, &representation)
-        .await
-        .map_err(map_core_error)?;
+    cx.admin.create_identity_provider(&representation).await.map_err(map_core_error)?;
     Ok(cx.created(representation.alias.as_deref().unwrap_or_default()))
 }
 
@@ -130,17 +125,13 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let alias = find_provider(&cx)?.alias;
     let representation = read_body(&cx)?;
-    cx.core
-        .admin()
-        .update_identity_provider(&cx.actor, &cx.realm, &alias, &representation)
-        .await
-        .map_err(map_core_error)?;
+    cx.admin.update_identity_provider(&alias, &representation).await.map_err(map_core_error)?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE instances/{alias}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().delete_identity_provider(&cx.actor, &cx.realm, &find_provider(&cx)?.alias).await?;
+    cx.admin.delete_identity_provider(&find_provider(&cx)?.alias).await?;
     Ok(Reply::NoContent)
 }
 
@@ -164,9 +155,7 @@ pub(crate) async fn reload_keys(cx: Context) -> Result<Reply, Error> {
     let idp = find_provider(&cx)?;
     match idp.provider_id.as_str() {
         "oidc" | "keycloak-oidc" | "saml" | "jwt-authorization-grant" | "kubernetes" | "spiffe" => {
-            Ok(Reply::Json(
-                cx.core.admin().reload_identity_provider_keys(&cx.actor, &cx.realm, &idp.alias).await?.into(),
-            ))
+            Ok(Reply::Json(cx.admin.reload_identity_provider_keys(&idp.alias).await?.into()))
         }
         other => Err(Error::malformed(format!("a provider of the type {other:?} has no keys to reload"))),
     }

@@ -17,7 +17,7 @@ pub(crate) async fn start(cx: Context) -> Result<Reply, Error> {
         current_sid: None,
         is_impersonated: cx.is_impersonated,
     };
-    impersonation::sign_in(&cx.oidc, &cx.realm, &record, by, &cx.origin, &mut cookies).await?;
+    impersonation::sign_in(cx.gateway.oidc(), &cx.realm, &record, by, &cx.origin, &mut cookies).await?;
     let mut headers = HeaderMap::new();
     cookies.apply(&mut headers);
     let realm = &cx.realm.settings;

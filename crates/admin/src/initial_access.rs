@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, Field};
-use keyraft_management::{AdministrationExt as _, clients};
+use keyraft_management::clients;
 use serde_json::json;
 
 use crate::{context::Context, error::Error, reply::Reply, representation};
@@ -15,7 +15,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 /// `POST clients-initial-access`: the token is returned only in this response.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let input = cx.input().map_err(|error| error.on_empty_body(Error::no_body))?;
-    let made = cx.core.admin().create_initial_access(&cx.actor, &cx.realm, &input).await;
+    let made = cx.admin.create_initial_access(&input).await;
     let (entry, token) = made.map_err(|error| match error {
         CoreError::Invalid { field: Field::Count, rule } => {
             Error::Described(StatusCode::BAD_REQUEST, "Invalid value for count", rule)
@@ -32,15 +32,14 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
 
 /// `DELETE clients-initial-access/{id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().delete_initial_access(&cx.actor, &cx.realm, cx.parameter("id")).await?;
+    cx.admin.delete_initial_access(cx.parameter("id")).await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST clients/{id}/registration-access-token`: issues a new token, which is returned only in this response.
 pub(crate) async fn registration_token(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let (client, token) =
-        cx.core.admin().renew_registration_token(&cx.actor, &cx.realm, &view.client).await?;
+    let (client, token) = cx.admin.renew_registration_token(&view.client).await?;
     let mut shown = clients::representation(&cx.realm, &client);
     shown.shift_remove("access");
     let place = shown.keys().position(|name| name == "redirectUris").unwrap_or(shown.len());

@@ -1,7 +1,6 @@
 //! `clients/{id}/installation/providers/{providerId}`: settings for Keycloak's adapters.
 
 use http::StatusCode;
-use keyraft_management::AdministrationExt as _;
 use keyraft_oidc::installation::{FORMATS, settings};
 use keyraft_saml::installation::{self as saml, Installation};
 
@@ -14,7 +13,7 @@ const OTHERS: [&str; 3] =
 /// `GET …`. The secret and private keys are withheld if they grant permissions that the caller lacks.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let client = cx.client().await?;
-    let visible = cx.core.admin().visible_client(&cx.actor, &cx.realm, &client.client).await?;
+    let visible = cx.admin.visible_client(&client.client).await?;
     let settings = settings(&cx.realm, &cx.origin, &visible.client);
     if let Some(format) = FORMATS.iter().find(|format| format.id == cx.parameter("providerId")) {
         return Ok(Reply::PlainText((format.write)(&settings)));

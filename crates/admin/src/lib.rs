@@ -87,7 +87,7 @@ use axum::{
     Router,
     routing::{any, get},
 };
-use keyraft_oidc::Oidc;
+use keyraft_gateway::Gateway;
 
 /// The implemented operations: method, path (`~` stands for `/admin/realms/{realm}`) and required permission.
 pub fn operations()
@@ -111,7 +111,7 @@ pub fn large_bodies() -> impl Iterator<Item = (&'static str, usize)> {
 /// Returns the router of the admin API below `/admin`. `Oidc` authenticates bearer tokens.
 ///
 /// `/admin/openapi.json` describes the API. Of the paths below `/admin/{realm}/console`, only `whoami` is served here.
-pub fn router(oidc: Oidc) -> Router {
+pub fn router(gateway: Gateway) -> Router {
     Router::new()
         .route("/admin/realms", any(dispatch::serve))
         .route("/admin/realms/", any(dispatch::serve))
@@ -123,5 +123,5 @@ pub fn router(oidc: Oidc) -> Router {
         .route("/realms/{realm}/clients-registrations", any(registration::serve))
         .route("/realms/{realm}/clients-registrations/", any(registration::serve))
         .route("/realms/{realm}/clients-registrations/{*rest}", any(registration::serve))
-        .with_state(oidc)
+        .with_state(gateway)
 }

@@ -1,7 +1,6 @@
 //! `localization`: a realm's message overrides.
 
 use keyraft_core::Error as CoreError;
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Attributes, EntityKind};
 use keyraft_realm::representation::input::AttributesInput;
 use serde_json::json;
@@ -47,11 +46,7 @@ pub(crate) async fn put_all(cx: Context) -> Result<Reply, Error> {
     let input = AttributesInput(
         input.into_iter().map(|(key, text)| (key, text.as_str().map(str::to_owned))).collect(),
     );
-    cx.core
-        .admin()
-        .put_localization_texts(&cx.actor, &cx.realm, cx.parameter("locale"), &input)
-        .await
-        .map_err(too_long)?;
+    cx.admin.put_localization_texts(cx.parameter("locale"), &input).await.map_err(too_long)?;
     Ok(Reply::NoContent)
 }
 
@@ -59,12 +54,10 @@ pub(crate) async fn put_all(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn remove_all(cx: Context) -> Result<Reply, Error> {
     let locale = cx.parameter("locale");
     let gone = || Error::not_found(&format!("No localization texts for locale {locale} found."));
-    cx.core.admin().remove_localization_texts(&cx.actor, &cx.realm, locale).await.map_err(
-        |error| match error {
-            CoreError::NotFound(EntityKind::Locale) => gone(),
-            other => other.into(),
-        },
-    )?;
+    cx.admin.remove_localization_texts(locale).await.map_err(|error| match error {
+        CoreError::NotFound(EntityKind::Locale) => gone(),
+        other => other.into(),
+    })?;
     Ok(Reply::NoContent)
 }
 
@@ -84,11 +77,7 @@ pub(crate) async fn put(cx: Context) -> Result<Reply, Error> {
     cx.require_media_type("text/plain")?;
     let text = std::str::from_utf8(&cx.body).map_err(|_| Error::plain("The text is not UTF-8"))?;
     let input = AttributesInput([(cx.parameter("key").to_owned(), Some(text.to_owned()))].into());
-    cx.core
-        .admin()
-        .put_localization_texts(&cx.actor, &cx.realm, cx.parameter("locale"), &input)
-        .await
-        .map_err(too_long)?;
+    cx.admin.put_localization_texts(cx.parameter("locale"), &input).await.map_err(too_long)?;
     Ok(Reply::NoContent)
 }
 
@@ -96,11 +85,9 @@ pub(crate) async fn put(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let locale = cx.parameter("locale");
     let name = cx.parameter("key");
-    cx.core.admin().remove_localization_text(&cx.actor, &cx.realm, locale, name).await.map_err(|error| {
-        match error {
-            CoreError::NotFound(EntityKind::LocalizationText) => no_text(),
-            other => other.into(),
-        }
+    cx.admin.remove_localization_text(locale, name).await.map_err(|error| match error {
+        CoreError::NotFound(EntityKind::LocalizationText) => no_text(),
+        other => other.into(),
     })?;
     Ok(Reply::NoContent)
 }

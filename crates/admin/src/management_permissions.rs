@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::{context::Context, error::Error, json::ClassObject, reply::Reply, roles, unbuilt};
 
 fn is_off(cx: &Context) -> bool {
-    cx.core.features().admin_permissions != Some(AdminPermissions::V1)
+    cx.gateway.features().admin_permissions != Some(AdminPermissions::V1)
 }
 
 /// Reads the permissions, after switching them if the request is a `PUT`.
@@ -15,9 +15,9 @@ async fn answer(cx: &Context, protected: ProtectedEntity<'_>) -> Result<Reply, E
     let permissions = if cx.writes {
         let is_enabled =
             cx.object("ManagementPermissionReference")?.get("enabled") == Some(&Value::Bool(true));
-        cx.core.switch_management_permissions(&cx.actor, &cx.realm, protected, is_enabled).await?
+        cx.admin.switch_management_permissions(protected, is_enabled).await?
     } else {
-        cx.core.management_permissions(&cx.actor, &cx.realm, protected).await?
+        cx.admin.management_permissions(protected).await?
     };
     let Some(permissions) = permissions else { return Ok(Reply::Json(json!({"enabled": false}))) };
     let scopes = permissions.scope_permissions.iter().map(|(scope, id)| ((*scope).to_owned(), json!(id)));

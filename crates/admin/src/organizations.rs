@@ -16,7 +16,7 @@ pub(crate) use groups::{
 };
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, Field, identity::actor::AdminResource};
-use keyraft_management::{AdministrationExt as _, organizations};
+use keyraft_management::organizations;
 use keyraft_model::{IdentityProvider, ListKey, Organization, OrganizationId, text};
 use keyraft_realm::admin_roles::Permission;
 use serde_json::json;
@@ -139,8 +139,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     require_enabled(&cx)?;
     let input =
         cx.input().map_err(|error| error.on_empty_body(|| Error::message("Organization cannot be null.")))?;
-    let made =
-        cx.core.admin().create_organization(&cx.actor, &cx.realm, &input).await.map_err(map_core_error)?;
+    let made = cx.admin.create_organization(&input).await.map_err(map_core_error)?;
     Ok(cx.created(made.id.as_str()))
 }
 
@@ -156,17 +155,13 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
         Err(Error::Body(JsonFault::Empty)) => return Err(Error::no_body()),
         input => input?,
     };
-    cx.core
-        .admin()
-        .update_organization(&cx.actor, &cx.realm, organization, &input)
-        .await
-        .map_err(map_core_error)?;
+    cx.admin.update_organization(organization, &input).await.map_err(map_core_error)?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE organizations/{org-id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let organization = find_organization(&cx)?;
-    cx.core.admin().delete_organization(&cx.actor, &cx.realm, &organization.id).await?;
+    cx.admin.delete_organization(&organization.id).await?;
     Ok(Reply::NoContent)
 }

@@ -4,7 +4,6 @@ use http::StatusCode;
 use keyraft_core::{Error as CoreError, Field};
 use keyraft_model::{Conflict, EntityKind};
 use keyraft_transfer::{
-    Transfer,
     export::PartialExport,
     import::partial::{IfExists, ImportAction, ImportResult, PartialImport},
     memory,
@@ -23,13 +22,10 @@ pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
     let is_on = |name: &str| cx.query.flag(name) == Some(true);
     let parts =
         PartialExport { clients: is_on("exportClients"), roles_and_groups: is_on("exportGroupsAndRoles") };
-    let exported =
-        Transfer::new(&cx.core).export_partially(&cx.actor, &cx.realm, parts).await.map_err(|error| {
-            match error {
-                CoreError::NotFound(EntityKind::Realm) => Error::not_found("Realm not found."),
-                other => other.into(),
-            }
-        })?;
+    let exported = cx.gateway.export_partially(&cx.admin, parts).await.map_err(|error| match error {
+        CoreError::NotFound(EntityKind::Realm) => Error::not_found("Realm not found."),
+        other => other.into(),
+    })?;
     Ok(Reply::PlainJson(exported.into()))
 }
 
@@ -41,7 +37,7 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
     let if_exists = IfExists::from_name(policy).ok_or_else(|| {
         JsonFault::Mismatch(expectation("$.ifResourceExists", policy, "one of FAIL, SKIP, OVERWRITE"))
     })?;
-    let imported = Transfer::new(&cx.core).import_partially(&cx.actor, &cx.realm, &document, if_exists).await;
+    let imported = cx.gateway.import_partially(&cx.admin, &document, if_exists).await;
     let done = imported.map_err(map_core_error)?;
     let count = |action: ImportAction| done.iter().filter(|done| done.action == action).count();
     Ok(Reply::Json(json!({

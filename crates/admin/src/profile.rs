@@ -1,6 +1,5 @@
 //! `users/profile`: the realm's user profile configuration.
 
-use keyraft_management::AdministrationExt as _;
 use keyraft_realm::{
     representation::input::Input as _,
     user_profile::{ProfileEditor, UserProfile, input::UserProfileInput},
@@ -22,7 +21,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     } else {
         cx.input()?
     };
-    let profile = cx.core.admin().set_user_profile(&cx.actor, &cx.realm, &input).await?;
+    let profile = cx.admin.set_user_profile(&input).await?;
     Ok(Reply::PlainJson(json!(profile)))
 }
 

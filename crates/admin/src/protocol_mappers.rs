@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, Field};
-use keyraft_management::{AdministrationExt as _, mappers::MapperOwner};
+use keyraft_management::mappers::MapperOwner;
 use keyraft_model::{EntityKind, ProtocolMapper};
 use keyraft_realm::representation::{input::Input, mapper::MapperRepresentation};
 use serde_json::Value;
@@ -18,7 +18,7 @@ async fn owner(cx: &Context) -> Result<MapperOwner, Error> {
 
 async fn mappers(cx: &Context) -> Result<(MapperOwner, Vec<ProtocolMapper>), Error> {
     let owner = owner(cx).await?;
-    let mappers = cx.core.admin().mappers(&cx.realm, &owner).await?;
+    let mappers = cx.gateway.mappers(&cx.realm, &owner).await?;
     Ok((owner, mappers))
 }
 
@@ -45,7 +45,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 /// `POST …/models`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let owner = owner(&cx).await?;
-    let id = cx.core.admin().add_mapper(&cx.actor, &cx.realm, &owner, &cx.input()?).await.map_err(refused)?;
+    let id = cx.admin.add_mapper(&owner, &cx.input()?).await.map_err(refused)?;
     Ok(cx.created(&id))
 }
 
@@ -66,15 +66,13 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     let listed = cx.list(MapperRepresentation::CLASS)?;
     let inputs = listed.iter().filter_map(Value::as_object).cloned().map(MapperRepresentation::from_object);
     let inputs = inputs.collect::<Result<Vec<_>, _>>()?;
-    cx.core.admin().add_mappers(&cx.actor, &cx.realm, &owner, &inputs).await.map_err(
-        |error| match error {
-            CoreError::Conflict { .. } => {
-                let message = "Protocol mapper name must be unique per protocol".to_owned();
-                Error::Described(StatusCode::CONFLICT, "conflict", message)
-            }
-            other => refused(other),
-        },
-    )?;
+    cx.admin.add_mappers(&owner, &inputs).await.map_err(|error| match error {
+        CoreError::Conflict { .. } => {
+            let message = "Protocol mapper name must be unique per protocol".to_owned();
+            Error::Described(StatusCode::CONFLICT, "conflict", message)
+        }
+        other => refused(other),
+    })?;
     Ok(Reply::NoContent)
 }
 
@@ -85,11 +83,9 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     if !mappers.iter().any(|mapper| mapper.id == id) {
         return Err(unknown());
     }
-    cx.core.admin().update_mapper(&cx.actor, &cx.realm, &owner, id, &cx.input()?).await.map_err(|error| {
-        match error {
-            CoreError::Invalid { field: Field::Id, rule } => Error::plain(rule),
-            other => refused(other),
-        }
+    cx.admin.update_mapper(&owner, id, &cx.input()?).await.map_err(|error| match error {
+        CoreError::Invalid { field: Field::Id, rule } => Error::plain(rule),
+        other => refused(other),
     })?;
     Ok(Reply::NoContent)
 }
@@ -101,7 +97,7 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     if !mappers.iter().any(|mapper| mapper.id == id) {
         return Err(unknown());
     }
-    cx.core.admin().remove_mapper(&cx.actor, &cx.realm, &owner, id).await?;
+    cx.admin.remove_mapper(&owner, id).await?;
     Ok(Reply::NoContent)
 }
 

@@ -1,9 +1,6 @@
 //! `clients/{client-uuid}/provisioning`: the application that receives a client's users. Its messages are in `webhooks`.
 
-use keyraft_management::{
-    AdministrationExt as _,
-    provisioning::{ProvisioningInput, ReconciliationInput, target},
-};
+use keyraft_management::provisioning::{ProvisioningInput, ReconciliationInput, target};
 use keyraft_model::ClientUuid;
 use keyraft_realm::admin_roles::Permission;
 use serde_json::json;
@@ -22,13 +19,13 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 
 /// `PUT provisioning`.
 pub(crate) async fn configure(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().configure_provisioning(&cx.actor, &cx.realm, &client(&cx).await?, &cx.input()?).await?;
+    cx.admin.configure_provisioning(&client(&cx).await?, &cx.input()?).await?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE provisioning`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().delete_provisioning(&cx.actor, &cx.realm, &client(&cx).await?).await?;
+    cx.admin.delete_provisioning(&client(&cx).await?).await?;
     Ok(Reply::NoContent)
 }
 
@@ -36,19 +33,19 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn test(cx: Context) -> Result<Reply, Error> {
     let client = client(&cx).await?;
     let input = if cx.body.is_empty() { ProvisioningInput::default() } else { cx.input()? };
-    let attempt = cx.core.admin().test_provisioning(&cx.actor, &cx.realm, &client, &input).await?;
+    let attempt = cx.admin.test_provisioning(&client, &input).await?;
     Ok(Reply::Json(json!(attempt)))
 }
 
 /// `GET provisioning/preview`.
 pub(crate) async fn preview(cx: Context) -> Result<Reply, Error> {
-    let preview = cx.core.admin().preview_provisioning(&cx.actor, &cx.realm, &client(&cx).await?).await?;
+    let preview = cx.admin.preview_provisioning(&client(&cx).await?).await?;
     Ok(Reply::Json(json!(preview)))
 }
 
 /// `GET provisioning/reconciliation`.
 pub(crate) async fn status(cx: Context) -> Result<Reply, Error> {
-    let status = cx.core.admin().provisioning_status(&cx.actor, &cx.realm, &client(&cx).await?).await?;
+    let status = cx.admin.provisioning_status(&client(&cx).await?).await?;
     Ok(Reply::Json(json!(status)))
 }
 
@@ -56,6 +53,6 @@ pub(crate) async fn status(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn reconcile(cx: Context) -> Result<Reply, Error> {
     let client = client(&cx).await?;
     let input = if cx.body.is_empty() { ReconciliationInput::default() } else { cx.input()? };
-    cx.core.admin().reconcile_provisioning(&cx.actor, &cx.realm, &client, &input).await?;
+    cx.admin.reconcile_provisioning(&client, &input).await?;
     Ok(Reply::NoContent)
 }

@@ -3,13 +3,9 @@
 mod list;
 
 use keyraft_core::{Error as CoreError, Field};
-use keyraft_management::{
-    AdministrationExt as _,
-    realms::{CacheKind, RealmDocument, RealmPatch},
-};
+use keyraft_management::realms::{CacheKind, RealmDocument, RealmPatch};
 use keyraft_model::action_id;
 use keyraft_realm::admin_roles::Permission;
-use keyraft_transfer::Transfer;
 use serde_json::Value;
 
 use crate::{context::Context, error::Error, json, nulls, reply::Reply, representation};
@@ -27,13 +23,12 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     })?;
     nulls::strip(&mut representation);
     keyraft_web::body::reserve_total(keyraft_transfer::memory::of_realm(&representation)).await?;
-    let report = Transfer::new(&cx.core)
-        .create_realm(&cx.actor, RealmDocument(representation))
-        .await
-        .map_err(|error| match error {
+    let report = cx.gateway.create_realm(&cx.admin, RealmDocument(representation)).await.map_err(
+        |error| match error {
             CoreError::Invalid { field: Field::Name, rule } => Error::plain(rule),
             other => other.into(),
-        })?;
+        },
+    )?;
     Ok(cx.created(&report.realm))
 }
 
@@ -50,44 +45,44 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 /// `PUT ~`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let input = cx.input()?;
-    cx.core.admin().update_realm(&cx.actor, &cx.realm, &input).await?;
+    cx.admin.update_realm(&input).await?;
     Ok(Reply::NoContent)
 }
 
 /// `PATCH ~`.
 pub(crate) async fn patch(cx: Context) -> Result<Reply, Error> {
     let patch = RealmPatch(crate::patch::read(&cx, "RealmRepresentation")?);
-    cx.core.admin().patch_realm(&cx.actor, &cx.realm, &patch).await?;
+    cx.admin.patch_realm(&patch).await?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE ~`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().delete_realm(&cx.actor, &cx.realm).await?;
+    cx.admin.delete_realm().await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST clear-realm-cache`.
 pub(crate) async fn clear_realm_cache(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().clear_cache(&cx.actor, &cx.realm, CacheKind::Realm).await?;
+    cx.admin.clear_cache(CacheKind::Realm).await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST clear-user-cache`.
 pub(crate) async fn clear_user_cache(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().clear_cache(&cx.actor, &cx.realm, CacheKind::User).await?;
+    cx.admin.clear_cache(CacheKind::User).await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST clear-keys-cache`.
 pub(crate) async fn clear_keys_cache(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().clear_cache(&cx.actor, &cx.realm, CacheKind::Keys).await?;
+    cx.admin.clear_cache(CacheKind::Keys).await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST clear-crl-cache`.
 pub(crate) async fn clear_crl_cache(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().clear_cache(&cx.actor, &cx.realm, CacheKind::Crl).await?;
+    cx.admin.clear_cache(CacheKind::Crl).await?;
     Ok(Reply::NoContent)
 }
 

@@ -14,13 +14,14 @@ use axum::{
 };
 use http::{HeaderValue, Method, StatusCode, header};
 use keyraft_core::{Error as CoreError, Field};
+use keyraft_gateway::Gateway;
 use keyraft_management::{
-    AdministrationExt as _, client_metadata,
+    client_metadata,
     client_registration::{self, RegisteredClient, Registration, RegistrationError},
     clients,
 };
 use keyraft_model::JsonObject;
-use keyraft_oidc::{Oidc, bearer, client_auth, installation, realm_request::RealmRequest};
+use keyraft_oidc::{bearer, client_auth, installation, realm_request::RealmRequest};
 use keyraft_realm::representation::{client::ClientRepresentation, input::Input};
 use keyraft_web::body::{BodyLimit, read_document};
 use serde_json::{Value, json};
@@ -46,7 +47,7 @@ enum MetadataFormat {
 
 /// The context of a registration request.
 struct RegistrationContext {
-    oidc: Oidc,
+    gateway: Gateway,
     realm_request: RealmRequest,
     format: MetadataFormat,
     /// The base URL of registered clients.
@@ -55,7 +56,7 @@ struct RegistrationContext {
 
 /// Handles a request below `clients-registrations`.
 pub(crate) async fn serve(
-    State(oidc): State<Oidc>,
+    State(gateway): State<Gateway>,
     realm_request: RealmRequest,
     request: Request,
 ) -> Response {
@@ -63,7 +64,7 @@ pub(crate) async fn serve(
         return bearer::preflight(request.headers(), "DELETE, POST, GET, OPTIONS, PUT");
     }
     let cors_origin = bearer::foreign_origin(&realm_request.origin, request.headers()).cloned();
-    match route(oidc, realm_request, request, cors_origin.as_ref()).await {
+    match route(gateway, realm_request, request, cors_origin.as_ref()).await {
         Ok(reply) => with_cors(reply.into_response(), cors_origin),
         Err(error) => error.into_response(),
     }
@@ -77,7 +78,7 @@ fn with_cors(mut response: Response, origin: Option<HeaderValue>) -> Response {
 }
 
 async fn route(
-    oidc: Oidc,
+    gateway: Gateway,
     realm_request: RealmRequest,
     request: Request,
     cors_origin: Option<&HeaderValue>,
@@ -95,13 +96,13 @@ async fn route(
     let format = match provider {
         Some("openid-connect") => MetadataFormat::OpenIdConnect,
         Some("default") => MetadataFormat::Keycloak,
-        Some("install") => return install(&oidc, &realm_request, &method, id).await,
+        Some("install") => return install(&gateway, &realm_request, &method, id).await,
         Some("saml2-entity-descriptor") if id.is_none() && method == Method::POST => MetadataFormat::Saml,
         None | Some("saml2-entity-descriptor") => return Err(Error::wrong_method()),
         Some(_) => return Err(Error::not_found("Client registration provider not found")),
     };
     let base_url = format!("{}/clients-registrations/{}", realm_request.issuer, provider.unwrap_or_default());
-    let cx = RegistrationContext { oidc, realm_request, format, base_url };
+    let cx = RegistrationContext { gateway, realm_request, format, base_url };
     match (method, id) {
         (Method::POST, None) => {
             let caller = cx.caller(cors_origin).await?;
@@ -122,7 +123,7 @@ async fn route(
 
 /// `install/{clientId}`: the settings of an adapter, for the client itself.
 async fn install(
-    oidc: &Oidc,
+    gateway: &Gateway,
     realm_request: &RealmRequest,
     method: &Method,
     id: Option<&str>,
@@ -130,14 +131,10 @@ async fn install(
     let Some(id) = id.filter(|_| method == Method::GET) else {
         return Err(if method == Method::GET { Error::no_path() } else { Error::wrong_method() });
     };
-    let caller = Caller::find(oidc, realm_request).await?;
+    let caller = Caller::find(gateway, realm_request).await?;
     let authenticate =
-        async { Some(client_auth::by_header(oidc, realm_request).await.ok()?.client.id.clone()) };
-    let client = oidc
-        .core
-        .admin()
-        .read_client_for_adapter(&caller.actor, &realm_request.realm, id, authenticate)
-        .await?;
+        async { Some(client_auth::by_header(gateway.oidc(), realm_request).await.ok()?.client.id.clone()) };
+    let client = caller.admin.read_client_for_adapter(id, authenticate).await?;
     let mut settings = installation::settings(&realm_request.realm, &realm_request.origin, &client);
     settings.shift_remove("verify-token-audience");
     Ok(Reply::Json(settings.into()))
@@ -145,8 +142,8 @@ async fn install(
 
 impl RegistrationContext {
     async fn caller(&self, cors_origin: Option<&HeaderValue>) -> Result<Caller, Error> {
-        let caller = Caller::find(&self.oidc, &self.realm_request).await?;
-        let allowed = client_registration::web_origins(&caller.actor, &self.realm_request.realm);
+        let caller = Caller::find(&self.gateway, &self.realm_request).await?;
+        let allowed = client_registration::web_origins(caller.admin.actor(), &self.realm_request.realm);
         if let Some(origin) = cors_origin
             && !allowed.iter().any(|allowed| allowed == "*" || allowed.as_bytes() == origin.as_bytes())
         {
@@ -192,24 +189,15 @@ impl RegistrationContext {
     }
 
     async fn create(&self, caller: Caller, proposal: Proposal) -> Result<Reply, Error> {
-        let core = &self.oidc.core;
-        let created = core
-            .admin()
-            .register_client(&caller.actor, &self.realm_request.realm, proposal.registration)
-            .await?;
-        let issued_at = Some(core.now().await?.secs());
+        let created = caller.admin.register_client(proposal.registration).await?;
+        let issued_at = Some(self.gateway.now().await?.secs());
         let extras = ResponseExtras { issued_at, token: created.token.as_deref(), openid: proposal.openid };
         Ok(Reply::CreatedJson(self.url_of(&created), self.represent(&created, extras)))
     }
 
     async fn show(&self, id: &str, cors_origin: Option<&HeaderValue>) -> Result<Reply, Error> {
         let caller = self.caller(cors_origin).await?;
-        let found = self
-            .oidc
-            .core
-            .admin()
-            .read_registered_client(&caller.actor, &self.realm_request.realm, id)
-            .await?;
+        let found = caller.admin.read_registered_client(id).await?;
         Ok(Reply::Json(self.represent(
             &found,
             ResponseExtras { token: caller.token.as_deref(), ..ResponseExtras::default() },
@@ -217,10 +205,7 @@ impl RegistrationContext {
     }
 
     async fn update(&self, caller: Caller, id: &str, proposal: Proposal) -> Result<Reply, Error> {
-        let core = &self.oidc.core;
-        let realm = &self.realm_request.realm;
-        let updated =
-            core.admin().update_registered_client(&caller.actor, realm, id, proposal.registration).await?;
+        let updated = caller.admin.update_registered_client(id, proposal.registration).await?;
         let token = updated.token.as_deref().or(caller.token.as_deref());
         Ok(Reply::Json(
             self.represent(&updated, ResponseExtras { issued_at: None, token, openid: proposal.openid }),
@@ -229,7 +214,7 @@ impl RegistrationContext {
 
     async fn delete(&self, id: &str, cors_origin: Option<&HeaderValue>) -> Result<Reply, Error> {
         let caller = self.caller(cors_origin).await?;
-        self.oidc.core.admin().delete_registered_client(&caller.actor, &self.realm_request.realm, id).await?;
+        caller.admin.delete_registered_client(id).await?;
         Ok(Reply::NoContent)
     }
 

@@ -1,7 +1,7 @@
 //! Role mappings of users and groups.
 
 use keyraft_core::{Error as CoreError, Field, RolesOf, identity::actor::AdminResource};
-use keyraft_management::{AdministrationExt as _, admin_protections::embedded, role_lists::RoleList};
+use keyraft_management::{admin_protections::embedded, role_lists::RoleList};
 use keyraft_model::{ClientUuid, EntityKind, GroupId, Role, RoleId, UserId};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -111,7 +111,7 @@ pub(crate) async fn by_container(cx: &Context, holder: RolesOf<'_>, ids: &[RoleI
         shown.insert("realmMappings".to_owned(), representation::roles(&cx.realm, of_realm, true));
     }
     let clients = ids.iter().filter_map(|id| cx.realm.roles.find(id)?.client.clone());
-    let names = cx.core.client_ids(&cx.realm, clients).await?;
+    let names = cx.gateway.client_ids(&cx.realm, clients).await?;
     let mut of_clients = Map::new();
     for (id, client_id) in names {
         let roles = representation::roles(&cx.realm, in_container(cx, ids, Some(&id)), true);
@@ -164,20 +164,16 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
 
 /// Adds the roles in the body to a list of role mappings or scope mappings.
 pub(crate) async fn give(cx: &Context, list: RoleList<'_>) -> Result<Reply, Error> {
-    cx.core.admin().grant_roles(&cx.actor, &cx.realm, list, &listed_roles(cx)?).await.map_err(refused)?;
+    cx.admin.grant_roles(list, &listed_roles(cx)?).await.map_err(refused)?;
     Ok(Reply::NoContent)
 }
 
 /// Removes the roles in the body from such a list, or all roles if there is no body.
 pub(crate) async fn take(cx: &Context, list: RoleList<'_>) -> Result<Reply, Error> {
     if cx.body.is_empty() {
-        cx.core.admin().take_all_roles(&cx.actor, &cx.realm, list).await?;
+        cx.admin.take_all_roles(list).await?;
     } else {
-        cx.core
-            .admin()
-            .revoke_roles(&cx.actor, &cx.realm, list, &listed_roles(cx)?)
-            .await
-            .map_err(refused)?;
+        cx.admin.revoke_roles(list, &listed_roles(cx)?).await.map_err(refused)?;
     }
     Ok(Reply::NoContent)
 }

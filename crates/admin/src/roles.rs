@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, Field, identity::actor::AdminResource};
-use keyraft_management::{AdministrationExt as _, admin_protections::embedded};
+use keyraft_management::admin_protections::embedded;
 use keyraft_model::{ClientUuid, Role, RoleId, text};
 use keyraft_realm::admin_roles::Permission;
 use serde_json::Value;
@@ -39,7 +39,7 @@ pub(crate) async fn find_role(cx: &Context, write: bool) -> Result<Role, Error> 
         };
         cx.actor.require(&cx.realm, permission, AdminResource::Role(&role.id))?;
         if let Some(client) = role.client.as_ref().filter(|_| write)
-            && cx.core.is_management(&cx.realm, client).await?
+            && cx.gateway.is_management(&cx.realm, client).await?
         {
             return Err(Error::forbidden());
         }
@@ -71,7 +71,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let container = container(&cx).await?;
     let representation = cx.input()?;
-    let made = cx.core.admin().create_role(&cx.actor, &cx.realm, container.as_ref(), &representation).await;
+    let made = cx.admin.create_role(container.as_ref(), &representation).await;
     let role = made.map_err(|error| match error {
         CoreError::Invalid { field: Field::Name, rule } if representation.name.is_none() => {
             Error::plain(rule)
@@ -92,11 +92,9 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let representation = cx.input()?;
     let role = find_role(&cx, true).await?;
-    cx.core.admin().update_role(&cx.actor, &cx.realm, &role, &representation).await.map_err(|error| {
-        match error {
-            CoreError::Invalid { field: Field::Name, rule } => Error::plain(rule),
-            other => other.into(),
-        }
+    cx.admin.update_role(&role, &representation).await.map_err(|error| match error {
+        CoreError::Invalid { field: Field::Name, rule } => Error::plain(rule),
+        other => other.into(),
     })?;
     Ok(Reply::NoContent)
 }
@@ -105,9 +103,9 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let role = find_role(&cx, true).await?;
     if cx.parameters.contains_key("role-id") {
-        cx.core.admin().delete_role_by_id(&cx.actor, &cx.realm, &role).await?;
+        cx.admin.delete_role_by_id(&role).await?;
     } else {
-        cx.core.admin().delete_role(&cx.actor, &cx.realm, &role).await?;
+        cx.admin.delete_role(&role).await?;
     }
     Ok(Reply::NoContent)
 }
@@ -116,8 +114,7 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn users(cx: Context) -> Result<Reply, Error> {
     let role = find_role(&cx, false).await?;
     let page = cx.query.page(Some(DEFAULT_MAX))?;
-    let holders =
-        cx.core.admin().list_role_members(&cx.actor, &cx.realm, &role, page.offset(), page.limit()).await?;
+    let holders = cx.admin.list_role_members(&role, page.offset(), page.limit()).await?;
     users::list_reply(&cx, &holders, true).await
 }
 

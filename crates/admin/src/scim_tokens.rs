@@ -1,18 +1,18 @@
 //! `scim-tokens`: the long-lived tokens of the realm's SCIM server.
 
-use keyraft_management::{AdministrationExt as _, scim_tokens::representation};
+use keyraft_management::scim_tokens::representation;
 
 use crate::{context::Context, error::Error, reply::Reply};
 
 /// `GET scim-tokens`.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    let tokens = cx.core.admin().list_scim_tokens(&cx.actor, &cx.realm).await?;
+    let tokens = cx.admin.list_scim_tokens().await?;
     Ok(Reply::Json(tokens.iter().map(representation).collect()))
 }
 
 /// `POST scim-tokens`. The response is the only one that has the token.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    let (token, secret) = cx.core.admin().create_scim_token(&cx.actor, &cx.realm, &cx.input()?).await?;
+    let (token, secret) = cx.admin.create_scim_token(&cx.input()?).await?;
     let mut shown = representation(&token);
     shown["token"] = secret.expose().into();
     Ok(Reply::CreatedWith(cx.child_url(&token.id), shown))
@@ -20,12 +20,12 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
 
 /// `GET scim-tokens/{id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    let token = cx.core.admin().scim_token(&cx.actor, &cx.realm, cx.parameter("id")).await?;
+    let token = cx.admin.scim_token(cx.parameter("id")).await?;
     Ok(Reply::Json(representation(&token)))
 }
 
 /// `DELETE scim-tokens/{id}`.
 pub(crate) async fn revoke(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().revoke_scim_token(&cx.actor, &cx.realm, cx.parameter("id")).await?;
+    cx.admin.revoke_scim_token(cx.parameter("id")).await?;
     Ok(Reply::NoContent)
 }

@@ -1,7 +1,7 @@
 //! The default and optional client scopes of a client, and the realm's defaults for new clients.
 
 use keyraft_core::identity::actor::AdminResource;
-use keyraft_management::{AdministrationExt as _, client_scopes::ScopeList};
+use keyraft_management::client_scopes::ScopeList;
 use keyraft_model::ScopeId;
 use keyraft_realm::admin_roles::Permission;
 use serde_json::Value;
@@ -40,7 +40,7 @@ pub(crate) async fn add_client_optional(cx: Context) -> Result<Reply, Error> {
 async fn add_to_client(cx: Context, list: ScopeList) -> Result<Reply, Error> {
     let client = cx.client().await?;
     let scope = cx.scope_from_path("clientScopeId", UNKNOWN)?;
-    cx.core.admin().add_client_scope(&cx.actor, &cx.realm, &client.client.id, &scope.id, list).await?;
+    cx.admin.add_client_scope(&client.client.id, &scope.id, list).await?;
     Ok(Reply::NoContent)
 }
 
@@ -57,7 +57,7 @@ pub(crate) async fn remove_client_optional(cx: Context) -> Result<Reply, Error> 
 async fn remove_from_client(cx: Context, list: ScopeList) -> Result<Reply, Error> {
     let client = cx.client().await?;
     let scope = cx.scope_from_path("clientScopeId", UNKNOWN)?;
-    cx.core.admin().remove_client_scope(&cx.actor, &cx.realm, &client.client.id, &scope.id, list).await?;
+    cx.admin.remove_client_scope(&client.client.id, &scope.id, list).await?;
     Ok(Reply::NoContent)
 }
 
@@ -83,7 +83,7 @@ pub(crate) async fn add_realm_optional(cx: Context) -> Result<Reply, Error> {
 
 async fn add_to_realm(cx: Context, list: ScopeList) -> Result<Reply, Error> {
     let scope = cx.scope_from_path("clientScopeId", UNKNOWN)?;
-    cx.core.admin().add_realm_scope(&cx.actor, &cx.realm, &scope.id, list).await?;
+    cx.admin.add_realm_scope(&scope.id, list).await?;
     Ok(Reply::NoContent)
 }
 
@@ -99,6 +99,6 @@ pub(crate) async fn remove_realm_optional(cx: Context) -> Result<Reply, Error> {
 
 async fn remove_from_realm(cx: Context, list: ScopeList) -> Result<Reply, Error> {
     let scope = cx.scope_from_path("clientScopeId", UNKNOWN)?;
-    cx.core.admin().remove_realm_scope(&cx.actor, &cx.realm, &scope.id, list).await?;
+    cx.admin.remove_realm_scope(&scope.id, list).await?;
     Ok(Reply::NoContent)
 }

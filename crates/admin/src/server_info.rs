@@ -28,12 +28,12 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     }
     let mut shown = Map::new();
     if manages {
-        let now = cx.core.now().await?;
+        let now = cx.gateway.now().await?;
         shown.insert("systemInfo".to_owned(), system(now.0));
         shown.insert("cpuInfo".to_owned(), json!({"processorCount": processors()}));
     }
-    shown.insert("profileInfo".to_owned(), features::profile(cx.core.features()));
-    shown.insert("features".to_owned(), features::all(cx.core.features()));
+    shown.insert("profileInfo".to_owned(), features::profile(cx.gateway.features()));
+    shown.insert("features".to_owned(), features::all(cx.gateway.features()));
     shown.insert(
         "cryptoInfo".to_owned(),
         json!({
@@ -46,8 +46,8 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     shown.insert("themes".to_owned(), themes());
     shown.insert("socialProviders".to_owned(), providers::social());
     shown.insert("identityProviders".to_owned(), providers::identity());
-    shown.insert("providers".to_owned(), providers::by_spi(cx.core.features()));
-    shown.insert("protocolMapperTypes".to_owned(), mapper_types(cx.core.features()));
+    shown.insert("providers".to_owned(), providers::by_spi(cx.gateway.features()));
+    shown.insert("protocolMapperTypes".to_owned(), mapper_types(cx.gateway.features()));
     shown.insert(
         "builtinProtocolMappers".to_owned(),
         json!({"saml": keyraft_saml::built_in_mappers::all(), "openid-connect": built_in_mappers()}),
@@ -63,7 +63,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
             "eventType": EventType::ALL.iter().map(|kind| kind.as_str()).collect::<Vec<_>>(),
         }),
     );
-    let scope_types = scope_parameters::types(cx.core.features());
+    let scope_types = scope_parameters::types(cx.gateway.features());
     let scope_types = scope_types.map(|(name, repeatable)| json!({"name": name, "repeatable": repeatable}));
     shown.insert("parameterizedScopeTypes".to_owned(), scope_types.collect());
     Ok(Reply::Json(shown.into()))
@@ -75,7 +75,7 @@ async fn caller_access(cx: &Context) -> Result<(bool, bool), Error> {
     if cx.actor.has(Permission::AnyAdmin) || cx.actor.may_create_realms() {
         return Ok((true, manages));
     }
-    Ok((cx.core.privileges(&cx.principal).await?.allows_anywhere(Permission::AnyAdmin), false))
+    Ok((cx.gateway.privileges(&cx.principal).await?.allows_anywhere(Permission::AnyAdmin), false))
 }
 
 fn system(now_ms: i64) -> Value {

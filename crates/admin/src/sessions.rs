@@ -1,11 +1,7 @@
 //! Ends sessions and pushes revocations to legacy client adapters.
 
 use keyraft_cluster::session::SessionKind;
-use keyraft_core::{
-    Error as CoreError,
-    services::admin_urls::{AdminAction, notify_clients},
-};
-use keyraft_management::AdministrationExt as _;
+use keyraft_core::{Error as CoreError, services::admin_urls::AdminAction};
 use keyraft_model::Client;
 
 use crate::{context::Context, error::Error, reply::Reply};
@@ -15,7 +11,7 @@ pub(crate) async fn end(cx: Context) -> Result<Reply, Error> {
     let sid = cx.parameter("session");
     let kind =
         if cx.query.flag("isOffline") == Some(true) { SessionKind::Offline } else { SessionKind::Online };
-    cx.core.admin().end_session(&cx.actor, &cx.realm, sid, kind).await.map_err(|error| match error {
+    cx.admin.end_session(sid, kind).await.map_err(|error| match error {
         CoreError::NotFound(_) => Error::not_found("Sesssion not found"),
         other => other.into(),
     })?;
@@ -26,32 +22,33 @@ pub(crate) async fn end(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn logout_all(cx: Context) -> Result<Reply, Error> {
     let cx = &cx;
     let push = |clients: Vec<Client>, at| async move {
-        notify_clients(&cx.core, &cx.realm, &clients, |_| AdminAction::Logout(at)).await
+        cx.gateway.notify_clients(&cx.realm, &clients, |_| AdminAction::Logout(at)).await
     };
-    Ok(Reply::Json(cx.core.admin().log_out_realm(&cx.actor, &cx.realm, push).await?))
+    Ok(Reply::Json(cx.admin.log_out_realm(push).await?))
 }
 
 /// `POST push-revocation`: sends the realm's not-before time to its clients.
 pub(crate) async fn push_revocation(cx: Context) -> Result<Reply, Error> {
     let action = AdminAction::NotBefore(cx.realm.not_before);
     let cx = &cx;
-    let push =
-        |clients: Vec<Client>| async move { notify_clients(&cx.core, &cx.realm, &clients, |_| action).await };
-    Ok(Reply::Json(cx.core.admin().push_realm_revocation(&cx.actor, &cx.realm, push).await?))
+    let push = |clients: Vec<Client>| async move {
+        cx.gateway.notify_clients(&cx.realm, &clients, |_| action).await
+    };
+    Ok(Reply::Json(cx.admin.push_realm_revocation(push).await?))
 }
 
 /// `POST clients/{id}/push-revocation`: sends a client its own not-before time.
 pub(crate) async fn push_client_revocation(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let push = notify_clients(&cx.core, &cx.realm, [&view.client], |client| {
-        AdminAction::NotBefore(client.not_before)
-    });
-    Ok(Reply::Json(cx.core.admin().push_client_revocation(&cx.actor, &cx.realm, &view.client, push).await?))
+    let push = cx
+        .gateway
+        .notify_clients(&cx.realm, [&view.client], |client| AdminAction::NotBefore(client.not_before));
+    Ok(Reply::Json(cx.admin.push_client_revocation(&view.client, push).await?))
 }
 
 /// `GET clients/{id}/test-nodes-available`.
 pub(crate) async fn test_nodes(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let push = notify_clients(&cx.core, &cx.realm, [&view.client], |_| AdminAction::Test);
-    Ok(Reply::Json(cx.core.admin().test_client_nodes(&cx.actor, &cx.realm, &view.client, push).await?))
+    let push = cx.gateway.notify_clients(&cx.realm, [&view.client], |_| AdminAction::Test);
+    Ok(Reply::Json(cx.admin.test_client_nodes(&view.client, push).await?))
 }

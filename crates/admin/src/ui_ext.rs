@@ -4,7 +4,7 @@ mod roles;
 mod sessions;
 
 use keyraft_core::auth::attempts;
-use keyraft_management::{AdministrationExt as _, events::settings::LISTENERS};
+use keyraft_management::events::settings::LISTENERS;
 use keyraft_model::{Client, Flow, ListKey};
 use serde_json::{Value, json};
 
@@ -31,7 +31,7 @@ pub(crate) async fn realm_names(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
     let search = cx.query.filled("search").map(str::to_lowercase);
     let mut shown = Vec::new();
-    for realm in cx.core.admin().list_realms(&cx.actor).await?.into_iter().flatten() {
+    for realm in cx.admin.list_realms().await?.into_iter().flatten() {
         let fits = search.as_ref().is_none_or(|search| realm.realm.to_lowercase().contains(search));
         if fits {
             let mut row = json!({"name": realm.realm});
@@ -46,7 +46,7 @@ pub(crate) async fn realm_names(cx: Context) -> Result<Reply, Error> {
 
 /// `GET authentication-management/flows`: the top-level flows and their bindings.
 pub(crate) async fn flows(cx: Context) -> Result<Reply, Error> {
-    let clients = cx.core.admin().list_clients(&cx.realm, None, 0, None).await?;
+    let clients = cx.gateway.list_clients(&cx.realm, None, 0, None).await?;
     let flows = cx.realm.flows.iter().filter(|flow| flow.top_level && flow.alias != "saml ecp");
     let shown = flows.map(|flow| {
         let mut shown = json!({"id": flow.id.as_str(), "alias": flow.alias, "builtIn": flow.built_in});
@@ -91,7 +91,7 @@ pub(crate) async fn used(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
     let flow = cx.realm.flows.iter().find(|flow| flow.id.as_str() == cx.parameter("id"));
     let flow = flow.ok_or_else(|| Error::not_known("id", cx.parameter("id"), "the id of a flow"))?;
-    let clients = cx.core.admin().list_clients(&cx.realm, None, 0, None).await?;
+    let clients = cx.gateway.list_clients(&cx.realm, None, 0, None).await?;
     let names = match cx.parameter("type") {
         "clients" => clients_of(flow, &clients).into_iter().map(str::to_owned).collect(),
         "idp" => identity_providers_of(&cx, flow),
@@ -116,7 +116,7 @@ pub(crate) async fn required_actions(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn users(cx: Context) -> Result<Reply, Error> {
     let found = users::search_users(&cx, cx.query.page(Some(DEFAULT_MAX))?).await?;
     let ids: Vec<_> = found.iter().map(|user| user.id.clone()).collect();
-    let statuses = cx.core.admin().brute_force_statuses(&cx.actor, &cx.realm, &ids).await?;
+    let statuses = cx.admin.brute_force_statuses(&ids).await?;
     let is_protected = attempts::policy(&cx.realm.settings).is_some();
     let Reply::Json(Value::Array(mut shown)) = users::list_reply(&cx, &found, true).await? else {
         return Err(keyraft_core::Error::Internal("the list of users is not an array".into()).into());

@@ -1,6 +1,5 @@
 //! `users/{id}/groups`.
 
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Group, GroupId};
 use serde_json::{Value, json};
 
@@ -51,7 +50,7 @@ fn groups<'a>(cx: &'a Context, ids: &[GroupId]) -> Vec<&'a Group> {
 pub(crate) async fn join(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let group = cx.group_from_path("groupId", "Group not found")?;
-    cx.core.admin().join_group(&cx.actor, &cx.realm, &record, group).await?;
+    cx.admin.join_group(&record, group).await?;
     Ok(Reply::NoContent)
 }
 
@@ -59,6 +58,6 @@ pub(crate) async fn join(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn leave(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let group = cx.group_from_path("groupId", "Group not found")?;
-    cx.core.admin().leave_group(&cx.actor, &cx.realm, &record, group).await?;
+    cx.admin.leave_group(&record, group).await?;
     Ok(Reply::NoContent)
 }

@@ -2,7 +2,6 @@
 
 use http::StatusCode;
 use keyraft_core::identity::actor::AdminResource;
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{EntityKind, user::UserInvitation};
 use keyraft_oidc::emails::EmailRequest;
 use keyraft_realm::admin_roles::Permission;
@@ -15,7 +14,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     cx.actor.require(&cx.realm, Permission::ViewUsers, AdminResource::UserRecord(&record))?;
     let stored = record.user.invitation().ok_or(keyraft_core::Error::NotFound(EntityKind::Invitation))?;
-    let current = UserInvitation { is_expired: stored.has_expired(cx.core.now().await?), ..stored };
+    let current = UserInvitation { is_expired: stored.has_expired(cx.gateway.now().await?), ..stored };
     let UserInvitation { expires, renewable_until, .. } = current;
     Ok(Reply::Json(json!({"state": current.state(), "expires": expires, "renewableUntil": renewable_until})))
 }
@@ -24,7 +23,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn send(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let request = EmailRequest { realm: &cx.realm, origin: &cx.origin, headers: &cx.headers };
-    let sent = cx.core.admin().invite_new_user(&cx.actor, &cx.realm, &record, &cx.input()?, &request).await?;
+    let sent = cx.admin.invite_new_user(&record, &cx.input()?, &request).await?;
     sent.map_err(|error| {
         tracing::warn!(%error, realm = cx.realm.name, "failed to send an invitation");
         Error::Message(StatusCode::INTERNAL_SERVER_ERROR, "Failed to send the invitation".to_owned())
@@ -35,6 +34,6 @@ pub(crate) async fn send(cx: Context) -> Result<Reply, Error> {
 /// `DELETE …/invitation`.
 pub(crate) async fn revoke(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    cx.core.admin().revoke_user_invitation(&cx.actor, &cx.realm, &record).await?;
+    cx.admin.revoke_user_invitation(&record).await?;
     Ok(Reply::NoContent)
 }

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use keyraft_management::{
-    AdministrationExt as _,
     user_jobs::{ImportRow, JobAction, JobInput, JobSubjects, MAX_PAGE, MAX_ROWS, RowOutcome, Submitter},
     users::UserQuery,
 };
@@ -133,19 +132,19 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
         creates_groups: create_groups.unwrap_or(false),
         label: label.unwrap_or_default(),
     };
-    let job = cx.core.admin().start_user_job(&cx.actor, &cx.realm, submitter(&cx), input).await?;
+    let job = cx.admin.start_user_job(submitter(&cx), input).await?;
     Ok(Reply::CreatedWith(cx.child_url(&job.id), json!(job)))
 }
 
 /// `GET user-jobs?first=&max=`: newest first.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let (first, max) = page(&cx)?;
-    Ok(Reply::Json(json!(cx.core.admin().list_user_jobs(&cx.actor, &cx.realm, first, max).await?)))
+    Ok(Reply::Json(json!(cx.admin.list_user_jobs(first, max).await?)))
 }
 
 /// `GET user-jobs/{id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(json!(cx.core.admin().user_job(&cx.actor, &cx.realm, cx.parameter("id")).await?)))
+    Ok(Reply::Json(json!(cx.admin.user_job(cx.parameter("id")).await?)))
 }
 
 /// `GET user-jobs/{id}/rows?outcome=&first=&max=`.
@@ -154,20 +153,19 @@ pub(crate) async fn rows(cx: Context) -> Result<Reply, Error> {
     let outcome =
         cx.query.filled("outcome").map(|name| RowOutcome::from_name(name).ok_or_else(unknown)).transpose()?;
     let (first, max) = page(&cx)?;
-    let found =
-        cx.core.admin().user_job_rows(&cx.actor, &cx.realm, cx.parameter("id"), outcome, first, max).await?;
+    let found = cx.admin.user_job_rows(cx.parameter("id"), outcome, first, max).await?;
     Ok(Reply::Json(json!(found)))
 }
 
 /// `POST user-jobs/{id}/run`: runs a finished dry run with effect.
 pub(crate) async fn run(cx: Context) -> Result<Reply, Error> {
-    let job = cx.core.admin().run_user_job(&cx.actor, &cx.realm, submitter(&cx), cx.parameter("id")).await?;
+    let job = cx.admin.run_user_job(submitter(&cx), cx.parameter("id")).await?;
     Ok(Reply::Json(json!(job)))
 }
 
 /// `POST user-jobs/{id}/cancel`.
 pub(crate) async fn cancel(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().cancel_user_job(&cx.actor, &cx.realm, cx.parameter("id")).await?;
+    cx.admin.cancel_user_job(cx.parameter("id")).await?;
     Ok(Reply::NoContent)
 }
 

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{ClientView, Error as CoreError, UserRecord, auth::consent_screen};
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::UserId;
 use keyraft_realm::representation::user::UserRepresentation;
 use serde_json::{Value, json};
@@ -14,11 +13,7 @@ use crate::{context::Context, error::Error, reply::Reply, representation};
 /// `GET …/sessions`.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let sessions = cx
-        .core
-        .admin()
-        .list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[SessionKind::Online])
-        .await?;
+    let sessions = cx.admin.list_user_sessions(&record.user.id, &[SessionKind::Online]).await?;
     represent(&cx, &record, &sessions).await
 }
 
@@ -26,11 +21,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn offline(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let client = cx.client_from_path("clientUuid", "Client not found").await?;
-    let mut sessions = cx
-        .core
-        .admin()
-        .list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[SessionKind::Offline])
-        .await?;
+    let mut sessions = cx.admin.list_user_sessions(&record.user.id, &[SessionKind::Offline]).await?;
     sessions.retain(|session| session.clients.contains_key(&client.client.id));
     represent(&cx, &record, &sessions).await
 }
@@ -38,7 +29,7 @@ pub(crate) async fn offline(cx: Context) -> Result<Reply, Error> {
 async fn represent(cx: &Context, record: &UserRecord, sessions: &[Arc<UserSession>]) -> Result<Reply, Error> {
     let ids = sessions.iter().flat_map(|session| session.clients.keys());
     let ids: Vec<_> = ids.filter(|id| cx.actor.sees_sessions_at(&cx.realm, id)).cloned().collect();
-    let names = cx.core.client_ids(&cx.realm, ids).await?;
+    let names = cx.gateway.client_ids(&cx.realm, ids).await?;
     let shown =
         sessions.iter().map(|session| representation::session(session, &record.user.username, &names));
     Ok(Reply::Json(shown.collect::<Value>()))
@@ -51,7 +42,7 @@ pub(crate) async fn add_last_sign_ins(cx: &Context, users: &mut [UserRepresentat
     if cx.query.flag("lastSignIn") == Some(true) {
         let ids: Vec<UserId> =
             users.iter().map(|user| user.id.as_deref().unwrap_or_default().into()).collect();
-        let times = cx.core.admin().last_sign_ins(&cx.actor, &cx.realm, &ids).await?;
+        let times = cx.admin.last_sign_ins(&ids).await?;
         for (user, id) in users.iter_mut().zip(&ids) {
             user.last_sign_in_timestamp = times.get(id).map(|at| at.0);
         }
@@ -62,26 +53,22 @@ pub(crate) async fn add_last_sign_ins(cx: &Context, users: &mut [UserRepresentat
 /// `POST …/logout`: ends all sessions except offline ones, as in Keycloak, and revokes issued access tokens.
 pub(crate) async fn logout(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    cx.core.admin().log_out_user(&cx.actor, &cx.realm, &record.user.id).await?;
+    cx.admin.log_out_user(&record.user.id).await?;
     Ok(Reply::NoContent)
 }
 
 /// `GET …/consents`: the user's consents, and the clients that hold offline tokens for the user.
 pub(crate) async fn consents(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let granted = cx.core.admin().list_consents(&cx.actor, &cx.realm, &record.user.id).await?;
-    let offline = cx
-        .core
-        .admin()
-        .list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &[SessionKind::Offline])
-        .await?;
+    let granted = cx.admin.list_consents(&record.user.id).await?;
+    let offline = cx.admin.list_user_sessions(&record.user.id, &[SessionKind::Offline]).await?;
     let mut with_tokens: Vec<_> =
         offline.iter().flat_map(|session| session.clients.keys().cloned()).collect();
     with_tokens.sort();
     with_tokens.dedup();
     let mut shown = Vec::new();
     for consent in &granted {
-        let Some(client) = cx.core.client_by_id(&cx.realm, &consent.client).await? else { continue };
+        let Some(client) = cx.gateway.client_by_id(&cx.realm, &consent.client).await? else { continue };
         let holds_token = with_tokens.contains(&consent.client);
         with_tokens.retain(|other| *other != consent.client);
         let values = consent_screen::granted_values(&cx.realm, consent);
@@ -100,7 +87,7 @@ pub(crate) async fn consents(cx: Context) -> Result<Reply, Error> {
         }));
     }
     for id in with_tokens {
-        let Some(client) = cx.core.client_by_id(&cx.realm, &id).await? else { continue };
+        let Some(client) = cx.gateway.client_by_id(&cx.realm, &id).await? else { continue };
         shown.push(json!({
             "clientId": client.client.client_id,
             "grantedClientScopes": [],
@@ -121,9 +108,9 @@ fn additional(client: &ClientView, holds_token: bool) -> Value {
 /// `DELETE …/consents/{client}`: revokes the consent and the client's tokens.
 pub(crate) async fn revoke_consent(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let client = cx.core.client(&cx.realm, cx.parameter("client")).await?;
+    let client = cx.gateway.client(&cx.realm, cx.parameter("client")).await?;
     let client = client.ok_or_else(|| Error::not_found("Client not found"))?;
-    let revoked = cx.core.admin().revoke_consent(&cx.actor, &cx.realm, &record.user.id, &client.client).await;
+    let revoked = cx.admin.revoke_consent(&record.user.id, &client.client).await;
     revoked.map_err(|error| match error {
         CoreError::NotFound(_) => Error::not_found("Consent nor offline token not found"),
         other => other.into(),

@@ -1,7 +1,6 @@
 //! `user-storage`, `removed-users` and the tests of LDAP connections.
 
 use keyraft_core::directory::{ConnectionTestInput, SyncKind};
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::Component;
 use keyraft_realm::{federation::USER_STORAGE, representation::input::Input as _};
 use serde_json::{Value, json};
@@ -35,7 +34,7 @@ pub(crate) async fn sync(cx: Context) -> Result<Reply, Error> {
 
 /// Responds when the sync has ended. A failed sync is a 400 with its cause; Keycloak reports one of users as a success.
 async fn run(cx: &Context, provider: &Component, kind: SyncKind) -> Result<Reply, Error> {
-    let run = cx.core.start_directory_sync(&cx.actor, &cx.realm, &provider.id, kind).await?.finish().await?;
+    let run = cx.admin.start_directory_sync(&provider.id, kind).await?.finish().await?;
     match run.failure {
         None => Ok(Reply::Json(json!(run.result))),
         Some(failure) => Err(Error::Explained(failure.name, failure.message)),
@@ -45,14 +44,14 @@ async fn run(cx: &Context, provider: &Component, kind: SyncKind) -> Result<Reply
 /// `POST user-storage/{id}/remove-imported-users`: the provider's users are deleted.
 pub(crate) async fn remove_imported(cx: Context) -> Result<Reply, Error> {
     let provider = storage(&cx, "id")?;
-    cx.core.admin().remove_linked_users(&cx.actor, &cx.realm, &provider.id).await?;
+    cx.admin.remove_linked_users(&provider.id).await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST user-storage/{id}/unlink-users`: the provider's users become local users.
 pub(crate) async fn unlink(cx: Context) -> Result<Reply, Error> {
     let provider = storage(&cx, "id")?;
-    cx.core.admin().unlink_users(&cx.actor, &cx.realm, &provider.id).await?;
+    cx.admin.unlink_users(&provider.id).await?;
     Ok(Reply::NoContent)
 }
 
@@ -61,13 +60,13 @@ pub(crate) async fn removed_users(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(100))?;
     let search = cx.query.filled("search");
     let max = page.limit().unwrap_or(i64::MAX);
-    let found = cx.core.admin().list_removed_users(&cx.actor, &cx.realm, search, page.offset(), max).await?;
+    let found = cx.admin.list_removed_users(search, page.offset(), max).await?;
     Ok(Reply::Json(json!(found)))
 }
 
 /// `DELETE removed-users/{id}`.
 pub(crate) async fn forget_removed_user(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().forget_removed_user(&cx.actor, &cx.realm, &cx.parameter("id").into()).await?;
+    cx.admin.forget_removed_user(&cx.parameter("id").into()).await?;
     Ok(Reply::NoContent)
 }
 
@@ -87,7 +86,7 @@ pub(crate) async fn sync_mapper(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn test(cx: Context) -> Result<Reply, Error> {
     let input =
         if cx.require_media_type("application/json").is_ok() { cx.input()? } else { form_input(&cx)? };
-    cx.core.test_directory_connection(&cx.actor, &cx.realm, &input).await?;
+    cx.admin.test_directory_connection(&input).await?;
     Ok(Reply::NoContent)
 }
 
@@ -103,6 +102,6 @@ fn form_input(cx: &Context) -> Result<ConnectionTestInput, Error> {
 
 /// `POST ldap-server-capabilities`.
 pub(crate) async fn capabilities(cx: Context) -> Result<Reply, Error> {
-    let found = cx.core.directory_capabilities(&cx.actor, &cx.realm, &cx.input()?).await?;
+    let found = cx.admin.directory_capabilities(&cx.input()?).await?;
     Ok(Reply::Json(found.iter().map(|one| json!({"oid": one.oid, "type": one.kind})).collect::<Value>()))
 }

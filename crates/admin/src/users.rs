@@ -2,7 +2,7 @@
 
 use keyraft_core::identity::actor::AdminResource;
 use keyraft_management::{
-    AdministrationExt as _, federated_identities,
+    federated_identities,
     users::{
         UserInput, UserPatch, UserQuery,
         search::{self, LinkQuery},
@@ -48,7 +48,7 @@ pub(crate) async fn search_users(cx: &Context, page: Page) -> Result<Vec<User>, 
 async fn matching(cx: &Context, query: &UserQuery, page: Page) -> Result<Vec<User>, Error> {
     Ok(match looked_up(cx).await? {
         Some(users) => page.of(users),
-        None => cx.core.admin().list_users(&cx.actor, &cx.realm, query, page.offset(), page.limit()).await?,
+        None => cx.admin.list_users(query, page.offset(), page.limit()).await?,
     })
 }
 
@@ -60,7 +60,7 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     };
     let count = match looked_up(&cx).await? {
         Some(users) => i64::try_from(users.len()).unwrap_or(i64::MAX),
-        None => cx.core.admin().count_users(&cx.actor, &cx.realm, &query).await?,
+        None => cx.admin.count_users(&query).await?,
     };
     Ok(Reply::Json(json!(count)))
 }
@@ -68,8 +68,7 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
 /// Represents a list of users, brief if the query requests it, and with `access` where Keycloak has it.
 pub(crate) async fn list_reply(cx: &Context, users: &[User], access: bool) -> Result<Reply, Error> {
     let brief = cx.query.flag("briefRepresentation").unwrap_or(false);
-    let with_otp =
-        if brief { None } else { Some(cx.core.admin().with_otp(&cx.actor, &cx.realm, users).await?) };
+    let with_otp = if brief { None } else { Some(cx.admin.with_otp(users).await?) };
     let mut list = Vec::with_capacity(users.len());
     for user in users {
         let totp = with_otp.as_ref().map(|with_otp| with_otp.contains(&user.id));
@@ -87,7 +86,7 @@ async fn may_manage(cx: &Context, user: &User) -> Result<bool, Error> {
     if cx.actor.has(Permission::ManageUsers) || !cx.actor.has_grants() {
         return Ok(cx.actor.has(Permission::ManageUsers));
     }
-    let record = cx.core.user(&cx.realm, &user.id).await?;
+    let record = cx.gateway.user(&cx.realm, &user.id).await?;
     Ok(record.is_some_and(|record| cx.may(Permission::ManageUsers, AdminResource::UserRecord(&record))))
 }
 
@@ -101,7 +100,7 @@ async fn looked_up(cx: &Context) -> Result<Option<Vec<User>>, Error> {
         let mut exact = UserQuery { exact: Some(true), ..any.clone() };
         match field {
             "id" => {
-                let found = cx.core.user(&cx.realm, &term.into()).await?;
+                let found = cx.gateway.user(&cx.realm, &term.into()).await?;
                 let found =
                     found.filter(|record| cx.may(Permission::ViewUsers, AdminResource::UserRecord(record)));
                 users.extend(found.map(|record| record.user.clone()));
@@ -111,9 +110,7 @@ async fn looked_up(cx: &Context) -> Result<Option<Vec<User>>, Error> {
             _ => exact.email = Some(term.to_owned()),
         }
         let page = Page { first: 0, max: Some(DEFAULT_MAX) };
-        users.extend(
-            cx.core.admin().list_users(&cx.actor, &cx.realm, &exact, page.offset(), page.limit()).await?,
-        );
+        users.extend(cx.admin.list_users(&exact, page.offset(), page.limit()).await?);
     }
     let filter = with_q(UserQuery { exact: cx.query.flag("exact"), ..any }, &cx.query);
     users.retain(|user| filter.as_ref().is_some_and(|filter| search::matches(filter, user)));
@@ -203,7 +200,7 @@ fn token<'a>(text: &'a str, ends: &[char]) -> (String, &'a str) {
 
 /// `POST users`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    let user = cx.core.admin().create_user(&cx.actor, &cx.realm, &cx.input()?).await?;
+    let user = cx.admin.create_user(&cx.input()?).await?;
     Ok(cx.created(user.id.as_str()))
 }
 
@@ -237,7 +234,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let mut input: UserInput =
         cx.input().map_err(|error| error.on_empty_body(|| Error::message("Could not update user!")))?;
     input.is_from_apply = cx.query.get("party") == Some(keyraft_model::user::Blocker::Apply.name());
-    cx.core.admin().update_user(&cx.actor, &cx.realm, &record, &input).await.map_err(credentials::refused)?;
+    cx.admin.update_user(&record, &input).await.map_err(credentials::refused)?;
     Ok(Reply::NoContent)
 }
 
@@ -245,20 +242,20 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn patch(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let patch = UserPatch(crate::patch::read(&cx, UserInput::CLASS)?);
-    cx.core.admin().patch_user(&cx.actor, &cx.realm, &record, &patch).await.map_err(credentials::refused)?;
+    cx.admin.patch_user(&record, &patch).await.map_err(credentials::refused)?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE users/{user-id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    cx.core.admin().delete_user(&cx.actor, &cx.realm, &record.user).await?;
+    cx.admin.delete_user(&record.user).await?;
     Ok(Reply::NoContent)
 }
 
 /// Whether a user has an OTP credential.
 pub(crate) async fn has_otp(cx: &Context, user: &User) -> Result<bool, Error> {
-    Ok(cx.core.admin().with_otp(&cx.actor, &cx.realm, std::slice::from_ref(user)).await?.contains(&user.id))
+    Ok(cx.admin.with_otp(std::slice::from_ref(user)).await?.contains(&user.id))
 }
 
 #[cfg(test)]

@@ -1,7 +1,6 @@
 //! `webhooks`: the endpoints that receive a realm's events, and their messages.
 
 use keyraft_management::{
-    AdministrationExt as _,
     endpoints::RotationInput,
     webhooks::{MessageState, Outbox, represent_message},
 };
@@ -20,7 +19,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 
 /// `POST webhooks`. The response is the only one that has this secret.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    let webhook = cx.core.admin().create_webhook(&cx.actor, &cx.realm, &cx.input()?).await?;
+    let webhook = cx.admin.create_webhook(&cx.input()?).await?;
     let mut shown = webhook.representation();
     shown["secret"] = webhook.secrets.current.as_str().into();
     Ok(Reply::CreatedWith(cx.child_url(&webhook.id), shown))
@@ -33,27 +32,26 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 
 /// `PUT webhooks/{id}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().update_webhook(&cx.actor, &cx.realm, cx.parameter("id"), &cx.input()?).await?;
+    cx.admin.update_webhook(cx.parameter("id"), &cx.input()?).await?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE webhooks/{id}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().delete_webhook(&cx.actor, &cx.realm, cx.parameter("id")).await?;
+    cx.admin.delete_webhook(cx.parameter("id")).await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST webhooks/{id}/secret`. The body is optional.
 pub(crate) async fn rotate(cx: Context) -> Result<Reply, Error> {
     let input = if cx.body.is_empty() { RotationInput::default() } else { cx.input()? };
-    let secret =
-        cx.core.admin().rotate_webhook_secret(&cx.actor, &cx.realm, cx.parameter("id"), &input).await?;
+    let secret = cx.admin.rotate_webhook_secret(cx.parameter("id"), &input).await?;
     Ok(Reply::Json(json!({"secret": secret})))
 }
 
 /// `POST webhooks/{id}/test`: the test message with its result.
 pub(crate) async fn test(cx: Context) -> Result<Reply, Error> {
-    let message = cx.core.admin().test_webhook(&cx.actor, &cx.realm, cx.parameter("id")).await?;
+    let message = cx.admin.test_webhook(cx.parameter("id")).await?;
     Ok(Reply::Json(represent_message(&message)))
 }
 
@@ -72,11 +70,7 @@ pub(crate) async fn messages(cx: Context) -> Result<Reply, Error> {
     let state = cx.query.filled("state").map(|name| MessageState::from_name(name).ok_or_else(unknown));
     let state = state.transpose()?;
     let max = page.max.unwrap_or(DEFAULT_MAX);
-    let found = cx
-        .core
-        .admin()
-        .list_webhook_messages(&cx.actor, &cx.realm, &outbox(&cx), state, page.first, max)
-        .await?;
+    let found = cx.admin.list_webhook_messages(&outbox(&cx), state, page.first, max).await?;
     Ok(Reply::Json(found.iter().map(represent_message).collect()))
 }
 
@@ -84,7 +78,7 @@ pub(crate) async fn messages(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     let mut counts = Map::new();
     for state in MessageState::ALL {
-        let count = cx.core.admin().count_webhook_messages(&cx.actor, &cx.realm, &outbox(&cx), state).await?;
+        let count = cx.admin.count_webhook_messages(&outbox(&cx), state).await?;
         counts.insert(state.as_str().to_owned(), count.into());
     }
     Ok(Reply::Json(Value::Object(counts)))
@@ -94,21 +88,19 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn message(cx: Context) -> Result<Reply, Error> {
     let outbox = &outbox(&cx);
     let message = cx.parameter("message-id");
-    Ok(Reply::Json(represent_message(
-        &cx.core.admin().webhook_message(&cx.actor, &cx.realm, outbox, message).await?,
-    )))
+    Ok(Reply::Json(represent_message(&cx.admin.webhook_message(outbox, message).await?)))
 }
 
 /// `POST webhooks/{id}/messages/{message-id}/resend`.
 pub(crate) async fn resend(cx: Context) -> Result<Reply, Error> {
     let outbox = &outbox(&cx);
     let message = cx.parameter("message-id");
-    cx.core.admin().resend_webhook_message(&cx.actor, &cx.realm, outbox, message).await?;
+    cx.admin.resend_webhook_message(outbox, message).await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST webhooks/{id}/resend-failed`.
 pub(crate) async fn resend_failed(cx: Context) -> Result<Reply, Error> {
-    let count = cx.core.admin().resend_failed_webhook_messages(&cx.actor, &cx.realm, &outbox(&cx)).await?;
+    let count = cx.admin.resend_failed_webhook_messages(&outbox(&cx)).await?;
     Ok(Reply::Json(json!({"count": count})))
 }

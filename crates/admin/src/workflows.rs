@@ -2,10 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::Error as CoreError;
-use keyraft_management::{
-    AdministrationExt as _,
-    workflows::{self, Definition, UnreadableWorkflow},
-};
+use keyraft_management::workflows::{self, Definition, UnreadableWorkflow};
 use keyraft_model::{
     ComponentId, text,
     workflow::{ResourceKind, STEP_PROVIDER, WORKFLOW_PROVIDER, Workflow},
@@ -40,22 +37,21 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     found.sort_by_key(|&workflow| workflows::name_of(workflow));
     let page = cx.query.page(Some(DEFAULT_MAX))?.of(found);
     let ids: Vec<_> = page.into_iter().map(|workflow| workflow.id.clone()).collect();
-    let shown = cx.core.admin().read_workflows(&cx.actor, &cx.realm, &ids).await?;
+    let shown = cx.admin.read_workflows(&ids).await?;
     Ok(negotiated(&cx, shown.iter().map(Definition::to_json).collect()))
 }
 
 /// `POST workflows`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let definition = read_body(&cx)?;
-    let id = cx.core.admin().create_workflow(&cx.actor, &cx.realm, submitter(&cx), &definition).await?;
+    let id = cx.admin.create_workflow(submitter(&cx), &definition).await?;
     Ok(cx.created(id.as_str()))
 }
 
 /// `GET workflows/{id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let ids = std::slice::from_ref(workflow_id(&cx)?);
-    let found =
-        cx.core.admin().read_workflows(&cx.actor, &cx.realm, ids).await?.pop().ok_or_else(Error::no_path)?;
+    let found = cx.admin.read_workflows(ids).await?.pop().ok_or_else(Error::no_path)?;
     let shown = if cx.query.flag("includeId") == Some(false) { found.without_ids() } else { found };
     Ok(negotiated(&cx, shown.to_json()))
 }
@@ -64,13 +60,13 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let id = workflow_id(&cx)?;
     let definition = read_body(&cx)?;
-    cx.core.admin().update_workflow(&cx.actor, &cx.realm, submitter(&cx), id, &definition).await?;
+    cx.admin.update_workflow(submitter(&cx), id, &definition).await?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE workflows/{id}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().delete_workflow(&cx.actor, &cx.realm, workflow_id(&cx)?).await?;
+    cx.admin.delete_workflow(workflow_id(&cx)?).await?;
     Ok(Reply::NoContent)
 }
 
@@ -78,9 +74,8 @@ pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn activate(cx: Context) -> Result<Reply, Error> {
     let (workflow, kind) = target(&cx)?;
     let resource = cx.parameter("resourceId");
-    cx.core
-        .admin()
-        .activate_workflow(&cx.actor, &cx.realm, workflow, kind, resource, cx.query.filled("notBefore"))
+    cx.admin
+        .activate_workflow(workflow, kind, resource, cx.query.filled("notBefore"))
         .await
         .map_err(as_plain)?;
     Ok(Reply::NoContent)
@@ -90,11 +85,7 @@ pub(crate) async fn activate(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn deactivate(cx: Context) -> Result<Reply, Error> {
     let (workflow, kind) = target(&cx)?;
     let resource = cx.parameter("resourceId");
-    cx.core
-        .admin()
-        .deactivate_workflow(&cx.actor, &cx.realm, workflow, kind, resource)
-        .await
-        .map_err(as_plain)?;
+    cx.admin.deactivate_workflow(workflow, kind, resource).await.map_err(as_plain)?;
     Ok(Reply::NoContent)
 }
 
@@ -106,7 +97,7 @@ pub(crate) async fn migrate(cx: Context) -> Result<Reply, Error> {
     if from != to {
         let from = existing(&cx, STEP_PROVIDER, from)?;
         let to = existing(&cx, STEP_PROVIDER, to)?;
-        cx.core.admin().migrate_workflow_runs(&cx.actor, &cx.realm, from, to).await?;
+        cx.admin.migrate_workflow_runs(from, to).await?;
     }
     Ok(Reply::NoContent)
 }
@@ -116,7 +107,7 @@ pub(crate) async fn scheduled(cx: Context) -> Result<Reply, Error> {
     if accept::best(&cx.headers, &[JSON]).is_none() {
         return Err(Error::Plain(StatusCode::NOT_ACCEPTABLE, "HTTP 406 Not Acceptable".to_owned()));
     }
-    let runs = cx.core.admin().workflow_runs_of(&cx.actor, &cx.realm, cx.parameter("resource-id")).await?;
+    let runs = cx.admin.workflow_runs_of(cx.parameter("resource-id")).await?;
     let all = &cx.realm.components;
     let shown = runs.iter().filter_map(|run| {
         Some(Definition::of(workflows::find(all, &run.workflow).ok()?, all).with_progress(run).to_json())

@@ -28,15 +28,13 @@ use axum::{Router, routing::get};
 pub use error::describe_row;
 pub use guides::guide_of;
 pub use history::phrase::Phrase;
-use keyraft_oidc::Oidc;
+use keyraft_gateway::Gateway;
+use keyraft_spreadsheet::csv;
 pub use pages::why_nobody_passes;
 pub use route::{Route, route_of, routes};
-pub(crate) use ui::number;
-
-use crate::spreadsheet::csv;
 
 /// Returns the routes of the console.
-pub fn router(oidc: Oidc) -> Router {
+pub fn router(gateway: Gateway) -> Router {
     Router::new()
         .route("/admin", get(sign_in::to_master))
         .route("/admin/", get(sign_in::to_master))
@@ -49,7 +47,7 @@ pub fn router(oidc: Oidc) -> Router {
             get(sign_in_link::sign_out).post(sign_in_link::sign_out),
         )
         .route("/admin/{realm}/console/{*rest}", get(dispatch::serve).post(dispatch::serve))
-        .with_state(oidc)
+        .with_state(gateway)
 }
 
 /// The names that most page handlers use.

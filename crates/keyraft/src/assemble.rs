@@ -36,8 +36,9 @@ use keyraft_crypto::{
     password::Hasher,
     seal::{DataKeys, MasterKeys},
 };
+use keyraft_gateway::Gateway;
 use keyraft_login::{Login, protocol::LoginProtocols};
-use keyraft_model::{DurationMs, Event, Realm, UnixMs};
+use keyraft_model::{DurationMs, Event, Realm, RecordedEventType, UnixMs};
 use keyraft_oidc::{Oidc, OpenIdConnect};
 use keyraft_saml::SamlProtocol;
 use keyraft_store::{
@@ -403,15 +404,16 @@ pub(crate) fn first_admin(config: &Config) -> bootstrap::BootstrapAdmin {
 fn router(config: &Config, core: &Core, fence: Fence) -> Router {
     let login = Login::new(core.clone(), protocols(core));
     let oidc = Oidc::new(core.clone(), login.clone());
+    let gateway = Gateway::new(core.clone(), oidc.clone());
     let router = Router::new()
-        .merge(keyraft_oidc::router(oidc.clone()))
+        .merge(keyraft_oidc::router(oidc))
         .merge(keyraft_saml::router(core.clone(), login.clone()))
         .merge(keyraft_login::router(login))
-        .merge(keyraft_scim::router(oidc.clone()))
-        .merge(keyraft_admin::router(oidc.clone()))
-        .merge(keyraft_console::admin::router(oidc.clone()))
-        .merge(keyraft_account::router(oidc))
-        .merge(keyraft_account::welcome::router(core.clone(), config.mode == Mode::Dev))
+        .merge(keyraft_scim::router(gateway.clone()))
+        .merge(keyraft_admin::router(gateway.clone()))
+        .merge(keyraft_console::admin::router(gateway.clone()))
+        .merge(keyraft_account::router(gateway.clone()))
+        .merge(keyraft_account::welcome::router(gateway, config.mode == Mode::Dev))
         .merge(crate::MANUAL.get().copied().map_or_default(keyraft_console::manual::router))
         .merge(keyraft_login::branding_images::router(core.clone()))
         .merge(keyraft_web::theme::router())
@@ -475,7 +477,7 @@ impl RealmSource for Realms {
 
     fn report_error_page(&self, realm: Option<&Realm>, id: RequestId, ip: Option<IpAddr>, cause: ErrorCause) {
         self.core.events.remember(&Event {
-            kind: refusals::ERROR_PAGE.to_owned(),
+            kind: RecordedEventType::from_name(refusals::ERROR_PAGE),
             realm_id: realm.map_or_default(|realm| realm.id.clone()),
             client_id: cause.client_id,
             user_id: cause.user_id,

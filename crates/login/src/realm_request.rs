@@ -7,11 +7,11 @@ use axum::{
     response::Response,
 };
 use http::{HeaderMap, StatusCode, request::Parts};
-use keyraft_core::{ClientView, Core, RealmView, auth::conditional_otp::HeaderLines};
+use keyraft_core::{ClientView, RealmView, auth::conditional_otp::HeaderLines};
 use keyraft_model::RefusalReason;
 use keyraft_web::{CookieJar, Fields, Locales, RequestId, RequestOrigin, failure};
 
-use crate::{authenticators::spnego, custom_steps::script::input::ScriptRequest, protocol::BrowserContext};
+use crate::{Login, authenticators::spnego, custom_steps::script::input::ScriptRequest, protocol::BrowserContext};
 
 /// A request below `/realms/{realm}`. An unknown realm is rejected before any handler runs.
 #[derive(Clone)]
@@ -92,7 +92,7 @@ impl RealmRequest {
 #[error("header is repeated or is not valid text")]
 pub struct AmbiguousHeader;
 
-impl<S: AsRef<Core> + Send + Sync> FromRequestParts<S> for RealmRequest {
+impl<S: AsRef<Login> + Send + Sync> FromRequestParts<S> for RealmRequest {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Response> {
@@ -102,7 +102,7 @@ impl<S: AsRef<Core> + Send + Sync> FromRequestParts<S> for RealmRequest {
         let name = path.as_ref().and_then(|path| path.iter().find(|(name, _)| *name == "realm"));
         let found = match name {
             Some((_, name)) => {
-                state.as_ref().realm(name).await.map_err(|error| unavailable(&error, parts, id))?
+                state.as_ref().services().core.realm(name).await.map_err(|error| unavailable(&error, parts, id))?
             }
             None => None,
         };

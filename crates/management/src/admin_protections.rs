@@ -8,6 +8,7 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Client, ClientScope, ClientUuid, ComponentId, OperationType, ProtocolMapper, RealmId, ResourceType,
     ScopeId, user_attribute::TEMPORARY_ADMIN,
@@ -125,6 +126,7 @@ fn signs_users_in(client: &Client) -> bool {
         || client.attributes.iter().any(|(name, value)| has_grant(name) && value == "true")
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Whether the actor may read a client's secrets and private keys.
     pub(crate) async fn may_read_client_secrets(

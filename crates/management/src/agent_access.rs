@@ -7,6 +7,7 @@ use keyraft_core::{
     auth::{api_keys, delegation::DelegationActor},
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Attributes, EventType, OperationType, UnixMs, UserId, credential_type::API_KEY, user::AgentAccess,
 };
@@ -77,6 +78,7 @@ impl ListedAccess {
     }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     async fn listed_access(
         &self,

@@ -20,6 +20,7 @@ use keyraft_core::{
         fine_grained::schema,
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{EntityKind, OperationType, ResourceType, authorization::ResourceServer};
 use keyraft_realm::{admin_roles::Permission, features::AdminPermissions};
 
@@ -56,6 +57,7 @@ fn identified(server: &ResourceServer, client: &ClientView) -> ResourceServerInp
     }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Returns a client's resource server to a caller who may read it.
     pub async fn view_resource_server(

@@ -6,6 +6,7 @@ use keyraft_core::{
     identity::actor::{Actor, AdminResource},
     storage::images,
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{EntityKind, OperationType, ResourceType, branding::ImageId};
 use keyraft_realm::{admin_roles::Permission, branding::Image, representation::merge::invalid};
 use keyraft_store::branding_images;
@@ -17,6 +18,7 @@ pub use keyraft_store::branding_images::ImageInfo;
 /// The longest name of an image, in characters.
 const MAX_NAME: usize = 100;
 
+#[checked_operations]
 impl Administration<'_> {
     /// Stores an image. Uploading the same bytes again only renames it. The admin event does not contain the data.
     ///

@@ -4,12 +4,14 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{Group, User, filter::EntityTimes};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::change_times;
 
 use super::Administration;
 
+#[checked_operations]
 impl Administration<'_> {
     /// Returns the times of users whom the caller has read, in their order.
     pub async fn user_times(

@@ -6,6 +6,7 @@ use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{Client, ClientUuid};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::clients;
@@ -41,6 +42,7 @@ impl ClientRisk {
     }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Lists the enabled clients with a risk, each as its `clientId` and its id, in that order.
     pub async fn list_risky_clients(

@@ -4,6 +4,7 @@ use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_realm::{
     admin_roles::Permission,
     client_policies::{
@@ -25,6 +26,7 @@ fn repeated<I: Serialize + DeserializeOwned, T: Serialize + Clone>(input: &I, st
     stored.iter().find(is_same).cloned()
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Replaces a realm's client profiles. It writes no admin event.
     ///

@@ -22,6 +22,7 @@ use keyraft_core::{
     services::outbound::UrlSource,
 };
 use keyraft_crypto::Secret;
+use keyraft_macros::checked_operations;
 use keyraft_model::{Client, ClientUuid, EntityKind, EventType, UnixMs};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -80,6 +81,7 @@ pub struct RegisteredClient {
 
 keyraft_model::redacted_debug!(RegisteredClient);
 
+#[checked_operations]
 impl Administration<'_> {
     /// Registers a client, and issues its registration access token.
     ///
@@ -366,7 +368,7 @@ impl Administration<'_> {
             Step::Delete => (EventType::ClientDelete, EventType::ClientDeleteError),
         };
         self.events.emit(&keyraft_model::Event {
-            kind: if violation.is_some() { error } else { success }.to_string(),
+            kind: if violation.is_some() { error } else { success }.into(),
             realm_id: realm.id.clone(),
             client_id: client.map(|client| client.client_id.clone()),
             ip_address: Some(actor.request().ip.clone()),

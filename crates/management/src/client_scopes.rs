@@ -9,6 +9,7 @@ use keyraft_core::{
     },
     references::{EntityNames, Rename},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Client, ClientScope, ClientUuid, Conflict, EntityKind, OperationType, ResourceType, ScopeId,
 };
@@ -102,6 +103,7 @@ fn require_control_of_defaults(actor: &Actor, realm: &RealmView, id: &ScopeId) -
     Ok(())
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Creates a client scope.
     ///

@@ -36,6 +36,7 @@ use keyraft_core::{
     services::outbound::UrlSource,
 };
 use keyraft_crypto::random;
+use keyraft_macros::checked_operations;
 use keyraft_model::{Client, ClientUuid, Conflict, EntityKind, OperationType, ResourceType, UnixMs};
 use keyraft_realm::{
     admin_roles::{Permission, REALM_MANAGEMENT},
@@ -139,6 +140,7 @@ pub(crate) fn client_audit(
     actor.audit(realm, operation, ResourceType::Client, format_args!("clients/{}{suffix}", client.id))
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Checks that the actor may change a client, which must not be a management client.
     pub(crate) async fn require_manage_client(

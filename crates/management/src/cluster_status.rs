@@ -5,10 +5,12 @@ use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_realm::admin_roles::{MASTER, Permission};
 
 use super::Administration;
 
+#[checked_operations]
 impl Administration<'_> {
     /// The state of the cluster's nodes; `None` on a single node. It reveals their names and IP addresses, so it
     /// requires every admin role of `master`.

@@ -15,6 +15,7 @@ use keyraft_core::{
         audit::Audit,
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Component, ComponentId, Conflict, EntityKind, JsonObject, MultiAttributes, OperationType, ResourceType,
     component::KEY_PROVIDER,
@@ -110,6 +111,7 @@ fn audit(actor: &Actor, realm: &RealmView, operation: OperationType, id: &Compon
     actor.audit(realm, operation, ResourceType::Component, format_args!("components/{id}"))
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Creates a component. For a key provider, it also generates or reads the key.
     ///

@@ -2,12 +2,14 @@
 
 use keyraft_cluster::session::SessionKind;
 use keyraft_core::{Error, Field, RealmView, identity::actor::Actor};
+use keyraft_macros::checked_operations;
 use keyraft_model::{Client, Consent, EntityKind, OperationType, ScopeId, UserId};
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 use keyraft_store::{consents, users::agent_access};
 
 use super::Administration;
 
+#[checked_operations]
 impl Administration<'_> {
     /// Lists a user's consents.
     pub async fn list_consents(

@@ -1,12 +1,14 @@
 //! Reorders a user's credentials.
 
 use keyraft_core::{Error, RealmView, identity::actor::Actor};
+use keyraft_macros::checked_operations;
 use keyraft_model::{CredentialId, EntityKind, UserId};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::credentials;
 
 use super::Administration;
 
+#[checked_operations]
 impl Administration<'_> {
     /// Moves a credential after another, or to the front. It keeps its position if the other does not exist.
     pub async fn move_credential(

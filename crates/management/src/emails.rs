@@ -14,6 +14,7 @@ use keyraft_core::{
         content::{EmailContent, EmailContext, EmailLink},
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{Attributes, DurationMs, OperationType, Realm, User, action_id};
 use keyraft_realm::{
     admin_roles::Permission, federation, representation::merge::invalid, required_actions::BuiltInAction,
@@ -49,6 +50,7 @@ pub struct LinkOptions {
     pub lifespan: Option<i64>,
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Checks that a link with these options can be emailed to a user, and returns the email address.
     ///

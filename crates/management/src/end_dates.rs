@@ -12,6 +12,7 @@ use keyraft_core::{
         audit::Audit,
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     EntityKind, OperationType, UnixMs,
     user::{GrantEnd, UserGrant},
@@ -61,6 +62,7 @@ pub(crate) async fn forget_past_end(
     Ok(())
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Lists a user's end dates that have not passed, the account's first, as far as the caller may view what they end.
     pub async fn list_end_dates(

@@ -10,6 +10,7 @@ use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{AdminEvent, EventType, OperationType, ResourceType, UnixMs};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::{
@@ -97,6 +98,7 @@ pub(crate) fn is_like(pattern: &str, text: &str) -> bool {
     pattern[p..].iter().all(|sign| matches!(sign, '*' | '%'))
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// A page of the user events that match `filter` and have one of the types `kinds`, or any type if it is empty.
     /// Events that this node emitted before the call are included. Users may list the events of their own account.
@@ -110,23 +112,24 @@ impl Administration<'_> {
         first: usize,
         max: usize,
     ) -> Result<Vec<StoredEvent>, Error> {
-        if filter.user_id.is_empty() || !actor.is_self(realm, &filter.user_id.as_str().into()) {
+        let is_own_account = filter.user_id.as_ref().is_some_and(|user| actor.is_self(realm, user));
+        if !is_own_account {
             actor.require(realm, Permission::ViewEvents, AdminResource::Realm)?;
         }
         self.events_written().await;
         let filter = match kinds {
-            [kind] => EventFilter { kind: kind.to_string(), ..filter },
+            [kind] => EventFilter { kind: Some(*kind), ..filter },
             _ => filter,
         };
         let mut found = Vec::new();
         let mut place = Some(EventCursor::start(filter.ascending));
         let wanted = first.saturating_add(max);
         // Anyone can add failures, and a name that nobody entered would have all of them decoded.
-        let mut budget = if filter.entered_name.is_empty() { i64::MAX } else { refusals::MAX_SCANNED };
+        let mut budget = if filter.entered_name.is_none() { i64::MAX } else { refusals::MAX_SCANNED };
         while let Some(after) = place.filter(|_| found.len() < wanted && budget > 0) {
             let (page, end) = events::list(&self.store, &realm.id, &filter, &after, PAGE).await?;
             budget -= PAGE;
-            let fits = |stored: &StoredEvent| is_among(kinds, EventType::from_name(&stored.event.kind));
+            let fits = |stored: &StoredEvent| is_among(kinds, stored.event.kind.known());
             found.extend(page.into_iter().filter(fits));
             place = end;
         }

@@ -7,6 +7,7 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{Conflict, EntityKind, FederatedIdentity, OperationType, User, UserId};
 use keyraft_realm::{admin_roles::Permission, representation::input::Input};
 use keyraft_store::users;
@@ -63,6 +64,7 @@ fn is_linked(user: &User, alias: &str) -> bool {
     user.federated_identities().any(|identity| identity.identity_provider == alias)
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Links a user to an account at an identity provider.
     ///

@@ -20,6 +20,7 @@ use keyraft_core::{
     },
     references::{EntityNames, ReferenceOwner, Rename},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     EntityKind, FlowId, OperationType, RealmId, ResourceType, realm_attribute::ORGANIZATION_POST_LOGIN_FLOW,
 };
@@ -126,6 +127,7 @@ fn authorize(
     Ok(actor.audit(realm, operation, resource, format_args!("authentication/{path}")))
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Creates a flow, and returns its id.
     ///

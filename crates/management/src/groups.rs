@@ -15,6 +15,7 @@ use keyraft_core::{
     },
     references::{EntityNames, Rename},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{Conflict, EntityKind, Group, GroupId, OperationType, ResourceType};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -101,6 +102,7 @@ impl<'a> Tree<'a> {
     }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Creates a group under `parent`, or at the top level.
     ///

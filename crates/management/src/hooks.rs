@@ -13,6 +13,7 @@ use keyraft_core::{
     references::EntityNames,
     services::hooks::{HookCall, HookError},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{OperationType, ResourceType};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -71,6 +72,7 @@ fn audit(actor: &Actor, realm: &RealmView, operation: OperationType, path: &str)
     actor.audit(realm, operation, ResourceType::Custom, format!("hooks/{path}"))
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Creates a hook and returns it, with its secret.
     ///

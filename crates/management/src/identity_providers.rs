@@ -20,6 +20,7 @@ use keyraft_core::{
     },
 };
 use keyraft_crypto::random;
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Attributes, Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, JsonObject, ListKey,
     OperationType, Organization, OrganizationId, ProviderEntries, Realm, ResourceType,
@@ -365,6 +366,7 @@ pub(crate) fn audit(actor: &Actor, view: &RealmView, operation: OperationType, a
     actor.audit(view, operation, ResourceType::IdentityProvider, format_args!("{PATH}/{alias}"))
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Reads, changes and writes the provider and the mappers of one alias in one transaction.
     pub(crate) async fn change_provider(

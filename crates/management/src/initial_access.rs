@@ -15,6 +15,7 @@ use keyraft_core::{
     },
 };
 use keyraft_crypto::{jose, random};
+use keyraft_macros::checked_operations;
 use keyraft_model::{Client, InitialAccess, OperationType, ResourceType};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -65,6 +66,7 @@ impl Input for InitialAccessInput {
     const CLASS: &'static str = "ClientInitialAccessCreatePresentation";
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Verifies an initial access token or registration access token. Returns `None` if it is invalid.
     pub async fn read_registration_token(

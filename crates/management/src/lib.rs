@@ -9,6 +9,7 @@ pub mod agent_access;
 pub mod authorization;
 pub mod branding_images;
 mod change_times;
+mod checked_operations;
 pub mod client_descriptions;
 pub mod client_lookups;
 pub mod client_metadata;
@@ -64,7 +65,9 @@ pub mod workflows;
 
 use keyraft_core::Core;
 
-/// The handle for the administrative operations.
+pub use self::checked_operations::CheckedOperations;
+
+/// The administrative operations, for the server's own use. An interface gets [`CheckedOperations`] instead.
 #[derive(Debug)]
 pub struct Administration<'a>(&'a Core);
 

@@ -8,6 +8,7 @@ use keyraft_core::{
         audit::Audit,
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{ComponentId, User, UserId};
 use keyraft_realm::{admin_roles::Permission, federation::link};
 use keyraft_store::users;
@@ -37,6 +38,7 @@ impl Users {
     }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Turns every imported user of a provider into a local user. After a failure, calling it again continues the work.
     ///

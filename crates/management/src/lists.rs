@@ -9,6 +9,7 @@ use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{Client, User, UserId, credential_type};
 use keyraft_realm::{admin_roles::Permission, federation, group_index::GroupIndex};
 use keyraft_store::{RealmParts, clients, credentials, realm_lists, realm_parts, realms, users};
@@ -31,6 +32,7 @@ fn only_defaults(parts: RealmParts) -> RealmParts {
     RealmParts { realm, ver, roles, groups, ..RealmParts::default() }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// The realms that the actor administers, by name, in non-empty pages for [`Self::list_realm_settings`].
     pub async fn list_realms(&self, actor: &Actor) -> Result<Vec<Vec<RealmSummary>>, Error> {

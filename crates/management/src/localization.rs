@@ -4,6 +4,7 @@ use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::EntityKind;
 use keyraft_realm::{
     admin_roles::Permission,
@@ -15,6 +16,7 @@ use super::Administration;
 /// The maximum length of a locale and of a message key.
 const MAX_NAME: usize = 255;
 
+#[checked_operations]
 impl Administration<'_> {
     /// Adds or replaces texts of a locale. An entry without a value removes the text.
     ///

@@ -6,6 +6,7 @@ use keyraft_core::{
     auth::attempts,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{EntityKind, OperationType, ResourceType, UserId};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::{
@@ -36,6 +37,7 @@ pub struct BruteForceStatus {
     pub is_locked_out: bool,
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Returns a user's brute force status. An unknown user has no failures.
     pub async fn brute_force_status(

@@ -11,6 +11,7 @@ use keyraft_core::{
     auth::logout::{BOTH_KINDS, end_several},
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{Client, EntityKind, OperationType, ResourceType, UserId};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::clients;
@@ -18,6 +19,7 @@ use serde_json::json;
 
 use super::Administration;
 
+#[checked_operations]
 impl Administration<'_> {
     /// Ends one session of the realm.
     ///

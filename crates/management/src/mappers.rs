@@ -15,6 +15,7 @@ use keyraft_core::{
         audit::Audit,
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Conflict, EntityKind, HookKind, OperationType, ProtocolMapper, ResourceType, setting::mapper_config,
 };
@@ -156,6 +157,7 @@ pub(crate) fn initial_mappers_of(inputs: &[MapperRepresentation]) -> Result<Vec<
     Ok(mappers)
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Adds a mapper and returns its id.
     ///

@@ -31,6 +31,7 @@ use keyraft_core::{
         memberships::join,
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Conflict, EntityKind, HasSettings as _, Membership, OperationType, Organization, OrganizationId,
     ResourceType, User, UserId,
@@ -66,6 +67,7 @@ pub use links::LinkSettings;
 pub use representation::representation;
 pub use routing::{HomeProvider, Routing};
 
+#[checked_operations]
 impl Administration<'_> {
     /// Creates an organization.
     ///

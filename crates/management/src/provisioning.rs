@@ -10,6 +10,7 @@ use keyraft_core::{
     },
     provisioning::{ReconciliationPreview, reconcile, scope::ProvisioningScope},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Client, ClientUuid, EntityKind, OperationType, ResourceType, UnixMs,
     secrets::{is_placeholder, names_vault},
@@ -225,6 +226,7 @@ async fn store(
     Ok(())
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Creates or changes a client's target, which is then reconciled if it is enabled.
     pub async fn configure_provisioning(

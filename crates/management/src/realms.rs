@@ -21,6 +21,7 @@ use keyraft_core::{
         migration::{self, RealmMigration},
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{Client, Conflict, EntityKind, GroupId, OperationType, Realm, ResourceType, UnixMs};
 use keyraft_realm::{
     admin_protections,
@@ -72,6 +73,7 @@ pub async fn check_password_policy(line: Option<&str>) -> Result<(), Error> {
     PasswordPolicy::parse(line).map_err(rejected)?.check_files().await.map_err(rejected)
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Changes the settings that the input has. Attributes are replaced as a whole.
     ///

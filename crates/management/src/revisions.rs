@@ -11,6 +11,7 @@ use keyraft_core::{
         audit::stage::{StagedAudit, within_limits},
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{AdminEvent, RealmId, UnixMs};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::{Error as StoreError, admin_events, events::EventCursor, revisions};
@@ -37,6 +38,7 @@ fn concerns(event: &AdminEvent, resource: &str) -> bool {
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Stores the final form of a revision after its operation succeeded, whether or not a transaction wrote it.
     pub async fn record_revision(

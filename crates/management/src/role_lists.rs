@@ -8,6 +8,7 @@ use keyraft_core::{
         audit::Audit,
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{ClientUuid, EntityKind, OperationType, ResourceType, Role, RoleId, user::UserGrant};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -103,6 +104,7 @@ impl RoleList<'_> {
     }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Adds role mappings, scope mappings or composites. A user's role that had an end date becomes permanent.
     ///

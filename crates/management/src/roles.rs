@@ -12,6 +12,7 @@ use keyraft_core::{
     },
     references::{EntityNames, Rename},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{ClientUuid, Conflict, EntityKind, OperationType, ResourceType, Role, RoleId, User};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -29,6 +30,7 @@ use super::Administration;
 /// Longest name of a role.
 const MAX_NAME: usize = 255;
 
+#[checked_operations]
 impl Administration<'_> {
     /// Checks that the actor may change the roles of `client`, or the realm roles.
     pub(crate) async fn require_manage_roles(

@@ -11,6 +11,7 @@ use keyraft_core::{
     references,
 };
 use keyraft_crypto::{Secret, digest::sha256_base64url, random};
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     DurationMs, EntityKind, OperationType, OrganizationId, ResourceType, ScimToken, UnixMs,
     organization::{
@@ -100,6 +101,7 @@ fn audit(actor: &Actor, realm: &RealmView, operation: OperationType, path: &str,
     }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Issues a token, and returns its stored state and the token itself.
     ///

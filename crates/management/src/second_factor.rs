@@ -5,6 +5,7 @@ use keyraft_core::{
     auth::second_factor::{CREDENTIALS, SecondFactorRequirement},
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{Client, User};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::{UserQuery, users};
@@ -23,6 +24,7 @@ pub struct AffectedUser {
     pub has_factor: bool,
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Lists at most [`MAX_AFFECTED`] users whom a requirement covers, and says whether there may be more.
     pub async fn preview_second_factor(

@@ -13,6 +13,7 @@ use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{ClientUuid, UnixMs, UserId};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::{
@@ -43,6 +44,7 @@ pub struct SessionCount {
     pub is_exact: bool,
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Lists a user's sessions of these kinds.
     pub async fn list_user_sessions(
@@ -331,6 +333,7 @@ impl Administration<'_> {
     }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// The last sign-in of those of `users` who have signed in.
     pub async fn last_sign_ins(

@@ -28,6 +28,7 @@ use keyraft_core::{
         audit::Audit,
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{DurationMs, EntityKind, OperationType, ResourceType};
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 use keyraft_store::user_jobs::{self, UserJobKey, UserJobRecord};
@@ -53,6 +54,7 @@ const RETENTION: DurationMs = DurationMs::from_secs(7 * 86_400);
 /// The time for which a file or a finished dry run is kept. Both can hold passwords.
 const INPUT_RETENTION: DurationMs = DurationMs::from_secs(86_400);
 
+#[checked_operations]
 impl Administration<'_> {
     /// Returns a job. A caller without the role `view-users` finds only their own.
     pub async fn user_job(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<UserJob, Error> {

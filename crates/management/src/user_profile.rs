@@ -4,6 +4,7 @@ use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{Component, ComponentId, OperationType, ResourceType, component::USER_PROFILE_PROVIDER};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -14,6 +15,7 @@ use keyraft_store::components;
 
 use super::Administration;
 
+#[checked_operations]
 impl Administration<'_> {
     /// Replaces a realm's user profile, and returns it as it is stored.
     ///

@@ -31,6 +31,7 @@ use keyraft_core::{
     services::events::AdminChange,
 };
 use keyraft_crypto::Secret;
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     ClientUuid, Conflict, Credential, EntityKind, Group, GroupId, MultiAttributes, OperationType, UnixMs,
     User, UserId, action_id::UPDATE_PASSWORD, credential_type::PASSWORD, text as fold, user::Blocker,
@@ -63,6 +64,7 @@ struct NewCredential {
     temporary: bool,
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Updates a user. As in Keycloak, an input with `attributes` replaces the whole profile; otherwise absent fields
     /// keep their values.

@@ -11,6 +11,7 @@ use keyraft_core::{
         audit::Audit,
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{OperationType, ResourceType};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -90,6 +91,7 @@ fn audit(actor: &Actor, realm: &RealmView, operation: OperationType, path: &str)
     actor.audit(realm, operation, ResourceType::Custom, format!("webhooks/{path}"))
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Creates an endpoint and returns it, with its secret.
     ///

@@ -25,6 +25,7 @@ use keyraft_core::{
         workflows::ResolvedWorkflow,
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     ComponentId, DurationMs, OperationType, ResourceType, UnixMs,
     workflow::{Reaction, ResourceKind, Trigger, Workflow, WorkflowStep, parse_duration},
@@ -81,6 +82,7 @@ fn find_step<'a>(realm: &'a RealmView, id: &ComponentId) -> Result<(&'a Workflow
     found.ok_or_else(|| invalid("id", format!("Not a valid workflow resource: {id}")))
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Starts a run without an event. `not_before` is a duration that replaces the delay of the first step.
     ///

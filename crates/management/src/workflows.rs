@@ -10,6 +10,7 @@ use keyraft_core::{
     Error, RealmView,
     identity::{actor::Actor, workflows::ResolvedWorkflow},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Component, ComponentId, Conflict, EntityKind, OperationType, RealmId, ResourceType,
     workflow::{
@@ -170,6 +171,7 @@ fn new_id(definition: &Definition) -> Result<ComponentId, Error> {
     Ok(id.into())
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Returns the workflows with these ids, each with its state.
     pub async fn read_workflows(

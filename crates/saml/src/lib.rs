@@ -42,8 +42,8 @@ struct Saml {
     login: Login,
 }
 
-impl AsRef<Core> for Saml {
-    fn as_ref(&self) -> &Core {
-        &self.core
+impl AsRef<Login> for Saml {
+    fn as_ref(&self) -> &Login {
+        &self.login
     }
 }

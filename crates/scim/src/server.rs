@@ -19,8 +19,8 @@ use axum::{
     routing::any,
 };
 use http::{HeaderValue, Method, StatusCode, header};
+use keyraft_gateway::Gateway;
 use keyraft_model::JsonObject;
-use keyraft_oidc::Oidc;
 use keyraft_web::{
     RequestOrigin,
     body::{BodyError, BodyLimit},
@@ -35,17 +35,17 @@ const MAX_BODY: usize = 2 * 1024 * 1024;
 const JSON: &str = "application/json";
 
 /// Returns the router of the SCIM server.
-pub fn router(oidc: Oidc) -> Router {
-    Router::new().route("/realms/{realm}/scim/v2/{*path}", any(serve)).with_state(oidc)
+pub fn router(gateway: Gateway) -> Router {
+    Router::new().route("/realms/{realm}/scim/v2/{*path}", any(serve)).with_state(gateway)
 }
 
 async fn serve(
-    State(oidc): State<Oidc>,
+    State(gateway): State<Gateway>,
     Path((realm, path)): Path<(String, String)>,
     origin: RequestOrigin,
     request: Request,
 ) -> Response {
-    let error = match Box::pin(handle(&oidc, &realm, &path, &origin, request)).await {
+    let error = match Box::pin(handle(&gateway, &realm, &path, &origin, request)).await {
         Ok(response) => return response,
         Err(error) => error,
     };
@@ -60,19 +60,19 @@ async fn serve(
 }
 
 async fn handle(
-    oidc: &Oidc,
+    gateway: &Gateway,
     realm: &str,
     path: &str,
     origin: &RequestOrigin,
     request: Request,
 ) -> Result<Response, Error> {
     let missing = |error: &str| reply(StatusCode::NOT_FOUND, JSON, &json!({"error": error}));
-    let Some(realm) = oidc.core.realm(realm).await? else { return Ok(missing("Realm does not exist")) };
+    let Some(realm) = gateway.realm(realm).await? else { return Ok(missing("Realm does not exist")) };
     if !realm.is_scim_api_enabled() {
         return Ok(missing("HTTP 404 Not Found"));
     }
     let (parts, body) = request.into_parts();
-    let actor = authentication::actor(oidc, &realm, origin, &parts).await?;
+    let actor = authentication::actor(gateway, &realm, origin, &parts).await?;
     let method = parts.method.clone();
     let mut search = Search::of_query(parts.uri.query().unwrap_or_default())?;
     let path: Vec<_> = path.split('/').filter(|segment| !segment.is_empty()).collect();
@@ -81,7 +81,8 @@ async fn handle(
         search = Search::of_body(&body)?;
     }
     let base_url = crate::base_url(&origin.issuer(&realm.settings));
-    let cx = Context { core: oidc.core.clone(), realm, actor, base_url, search, method, body };
+    let admin = gateway.operations(actor.clone(), realm.clone());
+    let cx = Context { gateway: gateway.clone(), admin, realm, actor, base_url, search, method, body };
     match Box::pin(route(&cx, &path)).await {
         // Keycloak gives no reason. A SCIM token lacks no other permission, and its operator must act on this one.
         Err(error) if error.status == StatusCode::FORBIDDEN && cx.actor.is_provisioner() => Err(Error::new(

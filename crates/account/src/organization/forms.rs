@@ -72,30 +72,29 @@ fn explain<'a>(t: &'a Messages, field: &Field, rule: &str) -> Notice<'a> {
 
 async fn perform(visitor: &Visitor<'_>, view: View, form: &Fields) -> Result<Done, Error> {
     let customer = &visitor.customer;
-    let Customer { realm, organization, actor, .. } = customer;
-    let admin = customer.admin();
+    let Customer { organization, operations, .. } = customer;
     let headers = &visitor.request.headers;
     let text = |name: &str| form.get(name).unwrap_or_default();
     let id = text("id");
     let roles = || form.all("role").map(str::to_owned).collect::<Vec<_>>();
     match (view, text("do")) {
         (View::Members, "roles") => {
-            admin.set_member_roles(actor, realm, &organization.id, &id.into(), &roles()).await?;
+            operations.set_member_roles(&organization.id, &id.into(), &roles()).await?;
         }
         (View::Members, "remove") => {
-            Box::pin(admin.leave_organization(actor, realm, organization, &id.into())).await?;
+            operations.leave_organization(organization, &id.into()).await?;
         }
         (View::Groups, "roles") => {
-            admin.set_organization_group_roles(actor, realm, &organization.id, &id.into(), &roles()).await?;
+            operations.set_organization_group_roles(&organization.id, &id.into(), &roles()).await?;
         }
         (View::Invitations, "add") => {
             return Ok(customer.invite(headers, text("value"), roles()).await?.into());
         }
         (View::Invitations, "resend") => return Ok(customer.resend(headers, id).await?.into()),
         (View::Invitations, "remove") => customer.withdraw_invitation(id).await?,
-        (View::Domains, "add") => drop(admin.claim_domain(actor, realm, organization, text("value")).await?),
-        (View::Domains, "verify") => Box::pin(admin.prove_domain(actor, realm, organization, id)).await?,
-        (View::Domains, "remove") => admin.withdraw_domain_claim(actor, realm, organization, id).await?,
+        (View::Domains, "add") => drop(operations.claim_domain(organization, text("value")).await?),
+        (View::Domains, "verify") => operations.prove_domain(organization, id).await?,
+        (View::Domains, "remove") => operations.withdraw_domain_claim(organization, id).await?,
         (View::SingleSignOn, "save") => {
             let settings = ProviderSettings {
                 protocol: text("protocol").to_owned(),
@@ -105,25 +104,25 @@ async fn perform(visitor: &Visitor<'_>, view: View, form: &Fields) -> Result<Don
                 metadata: text("metadata").to_owned(),
                 ..ProviderSettings::default()
             };
-            Box::pin(admin.save_customer_provider(actor, realm, organization, &settings)).await?;
+            operations.save_customer_provider(organization, &settings).await?;
         }
         (View::SingleSignOn, "test") => {
-            let url = admin.start_test_login(actor, realm, organization).await?;
+            let url = operations.start_test_login(organization).await?;
             return Ok(Done::Response(redirect(StatusCode::SEE_OTHER, &url)));
         }
         (View::SingleSignOn, "activate") => {
-            Box::pin(admin.activate_customer_provider(actor, realm, organization)).await?;
-            if actor.is_set_up_link() {
+            operations.activate_customer_provider(organization).await?;
+            if operations.actor().is_set_up_link() {
                 return Ok(Done::Response(end_of_link(visitor)));
             }
         }
         (View::SingleSignOn, "remove") => {
-            Box::pin(admin.remove_customer_provider(actor, realm, organization)).await?;
+            operations.remove_customer_provider(organization).await?;
         }
         (View::Rules, "save") => customer.set_rules(form.has("provider"), form.has("secondFactor")).await?,
         (View::Scim, "add") => return new_token(visitor, text("value")).await.map(Done::Response),
         (View::Scim, "remove") => {
-            admin.revoke_organization_scim_token(actor, realm, &organization.id, id).await?;
+            operations.revoke_organization_scim_token(&organization.id, id).await?;
         }
         _ => return Ok(Done::Unknown),
     }

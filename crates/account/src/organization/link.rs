@@ -2,8 +2,9 @@
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_core::{Core, identity::actor::CustomerAccess};
+use keyraft_core::identity::actor::CustomerAccess;
 use keyraft_crypto::digest::sha256_base64url;
+use keyraft_gateway::Gateway;
 use keyraft_model::PageError;
 use keyraft_web::{
     Cookie, CookieJar,
@@ -31,12 +32,12 @@ const KEY_LENGTH: usize = 43;
 
 /// Returns the visitor, if the request has a set-up link's key for the organization that it names. The error is the response to send.
 pub(super) async fn holder<'a>(
-    core: &Core,
+    gateway: &Gateway,
     request: &'a PageRequest,
 ) -> Result<Option<Visitor<'a>>, Box<Response>> {
     let failed = |error| Box::new(unavailable(request, &error));
     let (Some(alias), Some(realm)) =
-        (request.query.filled("org"), core.realm(&request.realm).await.map_err(failed)?)
+        (request.query.filled("org"), gateway.realm(&request.realm).await.map_err(failed)?)
     else {
         return Ok(None);
     };
@@ -49,7 +50,7 @@ pub(super) async fn holder<'a>(
     let leaves = request.query.has("leave");
     let customer =
         match realm.organizations.find_by_alias(alias).filter(|_| !leaves && key.len() == KEY_LENGTH) {
-            Some(own) => Customer::verify(core, &realm, &request.origin, own, CustomerAccess::Link(&key))
+            Some(own) => Customer::verify(gateway, &realm, &request.origin, own, CustomerAccess::Link(&key))
                 .await
                 .map_err(failed)?,
             None => None,

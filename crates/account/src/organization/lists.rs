@@ -111,7 +111,7 @@ impl Visitor<'_> {
             (!user.enabled).then(|| Status { text: t.get("orgDeactivated").into_owned(), good: false });
         let item = Item { id: user.id.to_string(), name: contact.clone(), facts, status, ..Item::default() };
         let item = self.with_roles(View::Members, item, &membership.roles);
-        if !customer.may(SelfServicePart::Members) || customer.actor.is_customer_user(&user.id) {
+        if !customer.may(SelfServicePart::Members) || customer.operations.actor().is_customer_user(&user.id) {
             return item;
         }
         let question = if membership.managed { "orgRemoveManaged" } else { "orgRemoveMember" };
@@ -209,10 +209,7 @@ impl Visitor<'_> {
         let t = &self.t;
         let customer = &self.customer;
         let id = &customer.organization.id;
-        let found = customer
-            .admin()
-            .list_organization_events(&customer.actor, &customer.realm, id, self.first(), ROWS)
-            .await?;
+        let found = customer.operations.list_organization_events(id, self.first(), ROWS).await?;
         let items = found.into_iter().map(|event| {
             let author = match &event.author {
                 Some(name) if *name == event.subject => None,

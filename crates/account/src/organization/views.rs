@@ -31,8 +31,7 @@ pub(super) async fn content(visitor: &Visitor<'_>, view: View, typed: &Fields) -
 fn set_up(visitor: &Visitor<'_>, typed: &Fields) -> Result<SetUp, Error> {
     let t = &visitor.t;
     let customer = &visitor.customer;
-    let state =
-        customer.admin().single_sign_on(&customer.actor, &customer.realm, &customer.organization.id)?;
+    let state = customer.operations.single_sign_on(&customer.organization.id)?;
     let latest = state.draft.as_ref().or(state.active.as_ref());
     let chosen = typed.get("protocol").or(visitor.request.query.get("protocol"));
     let is_saml = chosen.or(latest.map(|settings| settings.protocol.as_str())) == Some("saml");
@@ -59,7 +58,7 @@ fn set_up(visitor: &Visitor<'_>, typed: &Fields) -> Result<SetUp, Error> {
             name: t.with("orgSsoActive", &[&active.issuer]).into_owned(),
             ..Item::default()
         };
-        if customer.actor.is_set_up_link() {
+        if customer.operations.actor().is_set_up_link() {
             return item;
         }
         visitor.with_removal(View::SingleSignOn, item, t.get("orgSsoRemove").into_owned())

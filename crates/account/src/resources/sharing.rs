@@ -106,7 +106,7 @@ async fn change(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<Response,
         Some("revoke") => (Vec::new(), UnlistedScopes::Revoke),
         _ => return invite(signed_in, &owned, form.get("username").unwrap_or_default(), chosen).await,
     };
-    let user = account.core.user(&account.realm, &form.get("user").unwrap_or_default().into()).await?;
+    let user = account.gateway.user(&account.realm, &form.get("user").unwrap_or_default().into()).await?;
     let user = user.ok_or(Error::NotFound(EntityKind::User))?.user.id.clone();
     account.share(&owned, &[ShareGrant { user, scopes }], unlisted).await?;
     Ok(done(signed_in, &owned))
@@ -120,7 +120,7 @@ async fn invite(
     scopes: Vec<Option<String>>,
 ) -> Result<Response, SharingError> {
     let account = &signed_in.account;
-    let found = match account.core.find_recipient(&account.realm, username.trim()).await {
+    let found = match account.gateway.find_recipient(&account.realm, username.trim()).await {
         Err(SharingError::AmbiguousUser) => None,
         found => found?,
     };

@@ -123,7 +123,7 @@ pub(super) async fn route(cx: &ApiContext, alias: &str, below: &[&str]) -> Resul
 }
 
 async fn read(cx: &ApiContext, customer: &Customer, path: &[&str]) -> Result<Value, ApiError> {
-    let Customer { realm, organization, actor, .. } = customer;
+    let Customer { realm, organization, operations, .. } = customer;
     let (first, max) = page(cx)?;
     Ok(match path {
         [] => {
@@ -154,7 +154,7 @@ async fn read(cx: &ApiContext, customer: &Customer, path: &[&str]) -> Result<Val
                 .collect()
         }
         ["sso"] => {
-            let state = customer.admin().single_sign_on(actor, realm, &organization.id)?;
+            let state = operations.single_sign_on(&organization.id)?;
             let test = state.test.map(|outcome| match outcome {
                 Ok(email) => json!({"passed": true, "email": email}),
                 Err(reason) => json!({"passed": false, "reason": reason}),
@@ -170,8 +170,7 @@ async fn read(cx: &ApiContext, customer: &Customer, path: &[&str]) -> Result<Val
         }
         ["scim-tokens"] => customer.tokens().await?.iter().map(token).collect(),
         ["events"] => {
-            let events =
-                customer.admin().list_organization_events(actor, realm, &organization.id, first, max).await?;
+            let events = operations.list_organization_events(&organization.id, first, max).await?;
             let shown = events.iter().map(|one| json!({"time": one.time, "type": one.kind, "subject": one.subject, "author": one.author}));
             shown.collect()
         }
@@ -180,21 +179,18 @@ async fn read(cx: &ApiContext, customer: &Customer, path: &[&str]) -> Result<Val
 }
 
 async fn write(cx: &ApiContext, customer: &Customer, method: &str, path: &[&str]) -> Result<Reply, ApiError> {
-    let Customer { realm, organization, actor, .. } = customer;
-    let admin = customer.admin();
+    let Customer { realm, organization, operations, .. } = customer;
     let id = &organization.id;
     let headers = &cx.request.headers;
     match (method, path) {
         ("DELETE", ["members", user]) => {
-            Box::pin(admin.leave_organization(actor, realm, organization, &(*user).into())).await?;
+            operations.leave_organization(organization, &(*user).into()).await?;
         }
         ("PUT", ["members", user, "roles"]) => {
-            admin.set_member_roles(actor, realm, id, &(*user).into(), &body::<Vec<String>>(cx)?).await?;
+            operations.set_member_roles(id, &(*user).into(), &body::<Vec<String>>(cx)?).await?;
         }
         ("PUT", ["groups", group, "roles"]) => {
-            admin
-                .set_organization_group_roles(actor, realm, id, &(*group).into(), &body::<Vec<String>>(cx)?)
-                .await?;
+            operations.set_organization_group_roles(id, &(*group).into(), &body::<Vec<String>>(cx)?).await?;
         }
         ("POST", ["invitations"]) => {
             let NewInvitation { email, roles } = body(cx)?;
@@ -205,36 +201,28 @@ async fn write(cx: &ApiContext, customer: &Customer, method: &str, path: &[&str]
         }
         ("DELETE", ["invitations", invitation]) => customer.withdraw_invitation(invitation).await?,
         ("POST", ["domains"]) => {
-            let name = admin.claim_domain(actor, realm, organization, &body::<NewDomain>(cx)?.name).await?;
+            let name = operations.claim_domain(organization, &body::<NewDomain>(cx)?.name).await?;
             let record = (!organization.has_domain(&name)).then(|| TxtRecord::of(realm, organization, &name));
             return Ok(Reply::UncachedJson(
                 json!({"name": name, "verified": record.is_none(), "record": record}),
             ));
         }
         ("POST", ["domains", name, "verify"]) => {
-            Box::pin(admin.prove_domain(actor, realm, organization, name)).await?;
+            operations.prove_domain(organization, name).await?;
         }
         ("DELETE", ["domains", name]) => {
-            admin.withdraw_domain_claim(actor, realm, organization, name).await?;
+            operations.withdraw_domain_claim(organization, name).await?;
         }
         ("PUT", ["sso"]) => {
-            Box::pin(admin.save_customer_provider(
-                actor,
-                realm,
-                organization,
-                &body::<ProviderSettings>(cx)?,
-            ))
-            .await?;
+            operations.save_customer_provider(organization, &body::<ProviderSettings>(cx)?).await?;
         }
         ("POST", ["sso", "test"]) => {
-            return Ok(Reply::UncachedJson(
-                json!({"url": admin.start_test_login(actor, realm, organization).await?}),
-            ));
+            return Ok(Reply::UncachedJson(json!({"url": operations.start_test_login(organization).await?})));
         }
         ("POST", ["sso", "activate"]) => {
-            Box::pin(admin.activate_customer_provider(actor, realm, organization)).await?;
+            operations.activate_customer_provider(organization).await?;
         }
-        ("DELETE", ["sso"]) => Box::pin(admin.remove_customer_provider(actor, realm, organization)).await?,
+        ("DELETE", ["sso"]) => operations.remove_customer_provider(organization).await?,
         ("PUT", ["rules"]) => {
             let rules: Rules = body(cx)?;
             customer.set_rules(rules.require_provider, rules.require_second_factor).await?;
@@ -248,7 +236,7 @@ async fn write(cx: &ApiContext, customer: &Customer, method: &str, path: &[&str]
             return Ok(Reply::UncachedJson(shown));
         }
         ("DELETE", ["scim-tokens", token]) => {
-            admin.revoke_organization_scim_token(actor, realm, id, token).await?;
+            operations.revoke_organization_scim_token(id, token).await?;
         }
         _ => return Err(ApiError::not_found()),
     }

@@ -157,7 +157,7 @@ pub(super) async fn groups(cx: &ApiContext) -> Result<Reply, ApiError> {
         group.roles.iter().filter(|_| full).filter_map(|id| realm.roles.find(id)).collect()
     };
     let clients = held.iter().flat_map(|group| roles(group)).filter_map(|role| role.client.clone());
-    let names = cx.account.core.client_ids(realm, clients).await?;
+    let names = cx.account.gateway.client_ids(realm, clients).await?;
     let output = held.iter().map(|group| {
         let mut output = json!({
             "id": group.id.as_str(), "name": group.name, "path": realm.groups.path(&group.id), "subGroups": [],

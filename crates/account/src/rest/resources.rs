@@ -130,7 +130,7 @@ async fn permissions(cx: &ApiContext, owned: &UserResource, granted: bool) -> Re
 async fn user(cx: &ApiContext, owned: &UserResource) -> Result<Reply, ApiError> {
     let account = &cx.account;
     let name = cx.request.query.get("value").unwrap_or_default();
-    let Some(found) = account.core.find_recipient(&account.realm, name).await? else {
+    let Some(found) = account.gateway.find_recipient(&account.realm, name).await? else {
         return Ok(Reply::UncachedNothing);
     };
     let id = &found.user.id;
@@ -153,7 +153,7 @@ async fn share(cx: &ApiContext, owned: &UserResource) -> Result<Reply, ApiError>
         inputs.ok_or_else(|| ApiError::Plain(StatusCode::BAD_REQUEST, "invalid_permissions".into()))?;
     let mut grants = Vec::new();
     for GrantInput { username, scopes } in inputs {
-        let found = account.core.find_recipient(&account.realm, &username).await?;
+        let found = account.gateway.find_recipient(&account.realm, &username).await?;
         let found = found.ok_or(ApiError::Plain(StatusCode::NOT_FOUND, username))?;
         grants
             .push(ShareGrant { user: found.user.id.clone(), scopes: scopes.into_iter().map(Some).collect() });

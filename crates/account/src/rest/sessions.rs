@@ -95,7 +95,7 @@ async fn represent_session(cx: &ApiContext, session: &UserSession) -> Result<Val
     let realm = &cx.bearer.realm;
     let mut clients = Vec::new();
     for id in session.clients.keys() {
-        let Some(client) = cx.account.core.client_by_id(realm, id).await? else { continue };
+        let Some(client) = cx.account.gateway.client_by_id(realm, id).await? else { continue };
         let client = &client.client;
         let mut output = Map::new();
         output.insert("clientId".into(), client.client_id.clone().into());

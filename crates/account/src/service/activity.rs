@@ -1,7 +1,6 @@
 //! The stored events that a user may see of their own account.
 
 use keyraft_core::{Error, services::events::EventFilter};
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Event, EventType};
 
 use super::{Account, READS_PROFILE};
@@ -35,7 +34,7 @@ const DEPRECATED: [(EventType, EventType); 3] = [
 
 /// Returns the message key of the sentence for an event.
 pub(crate) fn sentence_key(event: &Event) -> Option<&'static str> {
-    let kind = EventType::from_name(&event.kind)?;
+    let kind = event.kind.known()?;
     let kind = DEPRECATED.iter().find(|(old, _)| *old == kind).map_or(kind, |(_, new)| *new);
     SHOWN.iter().find(|(shown, _)| *shown == kind).map(|(_, key)| *key)
 }
@@ -49,11 +48,10 @@ impl Account {
         let deprecated =
             DEPRECATED.iter().filter(|(_, new)| !stored.contains(&new.as_str())).map(|(old, _)| *old);
         let kinds: Vec<_> = SHOWN.iter().map(|(kind, _)| *kind).chain(deprecated).collect();
-        let filter = EventFilter { user_id: self.id().to_string(), ..EventFilter::default() };
-        let found =
-            self.core.admin().list_events(&self.actor, &self.realm, filter, &kinds, first, max).await?;
+        let filter = EventFilter { user_id: Some(self.id().clone()), ..EventFilter::default() };
+        let found = self.operations.list_events(filter, &kinds, first, max).await?;
         let mut events: Vec<Event> = found.into_iter().map(|stored| stored.event).collect();
-        for event in events.iter_mut().filter(|event| event.kind == EventType::Impersonate.as_str()) {
+        for event in events.iter_mut().filter(|event| event.kind == EventType::Impersonate) {
             event.ip_address = None;
         }
         Ok(events)

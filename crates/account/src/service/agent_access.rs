@@ -6,7 +6,7 @@ use keyraft_core::{
     auth::api_keys::{self, ApiKeyRefusal, NewApiKey},
 };
 use keyraft_crypto::Secret;
-use keyraft_management::{AdministrationExt as _, agent_access::ListedAccess};
+use keyraft_management::agent_access::ListedAccess;
 use keyraft_model::{Event, EventType};
 
 use super::{Account, MANAGES, MANAGES_CONSENT, READS_APPLICATIONS};
@@ -15,13 +15,13 @@ impl Account {
     /// Lists the user's keys and delegations, the newest first.
     pub(crate) async fn agent_access(&self) -> Result<Vec<ListedAccess>, Error> {
         self.require(READS_APPLICATIONS)?;
-        self.core.admin().list_agent_access(&self.actor, &self.realm, self.id()).await
+        self.operations.list_agent_access(self.id()).await
     }
 
     /// Revokes a key or a delegation.
     pub(crate) async fn revoke_agent_access(&self, id: &str) -> Result<(), Error> {
         self.require(MANAGES_CONSENT)?;
-        let revoked = self.core.admin().revoke_agent_access(&self.actor, &self.realm, self.id(), id).await?;
+        let revoked = self.operations.revoke_agent_access(self.id(), id).await?;
         let (kind, details) = revoked.revocation();
         self.emit_event(&Event { details, ..self.event(kind, &[]) });
         Ok(())
@@ -35,7 +35,7 @@ impl Account {
         new: NewApiKey<'_>,
     ) -> Result<Result<Secret, ApiKeyRefusal>, Error> {
         self.require(MANAGES)?;
-        let created = Box::pin(self.core.create_api_key(&self.realm, client, session, new)).await?;
+        let created = self.operations.create_own_api_key(client, session, new).await?;
         Ok(created.map(|(access, secret)| {
             let details = [("granted_client", client.client.client_id.as_str()), ("scope", &access.scope)];
             let mut event = self.event(EventType::UpdateCredential, &details);

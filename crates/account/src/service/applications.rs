@@ -4,7 +4,6 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use keyraft_cluster::session::SessionKind;
 use keyraft_core::{ClientView, Error};
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     Client, ClientUuid, Consent, EntityKind, Event, EventError, EventType, Realm, ScopeId, UnixMs,
 };
@@ -38,21 +37,26 @@ impl Account {
     /// Lists the clients with a session, offline token or consent of the user, and those that are always listed.
     pub(crate) async fn applications(&self) -> Result<Vec<Application>, Error> {
         self.require(READS_APPLICATIONS)?;
-        let sessions =
-            self.core.admin().list_user_sessions(&self.actor, &self.realm, self.id(), ALL_KINDS).await?;
-        let consents = self.core.admin().list_consents(&self.actor, &self.realm, self.id()).await?;
+        let sessions = self.operations.list_user_sessions(self.id(), ALL_KINDS).await?;
+        let consents = self.operations.list_consents(self.id()).await?;
         let mut ids: BTreeSet<ClientUuid> = consents.iter().map(|consent| consent.client.clone()).collect();
         ids.extend(sessions.iter().flat_map(|session| session.clients.keys().cloned()));
-        ids.extend(self.core.always_shown_clients(&self.realm.id).await?.into_iter().map(|client| client.id));
+        ids.extend(
+            self.gateway.always_shown_clients(&self.realm.id).await?.into_iter().map(|client| client.id),
+        );
         let mut applications = Vec::new();
         for id in ids {
-            let client = self.core.client_by_id(&self.realm, &id).await?;
+            let client = self.gateway.client_by_id(&self.realm, &id).await?;
             let Some(client) = client.filter(|client| !client.client.bearer_only) else { continue };
             let is_in =
                 |kind| sessions.iter().any(|held| held.kind == kind && held.clients.contains_key(&id));
             let uses = sessions.iter().filter_map(|session| session.clients.get(&id));
             applications.push(Application {
-                admits: self.core.check_client_access(&self.realm, &client.client, &self.user).await?.is_ok(),
+                admits: self
+                    .gateway
+                    .check_client_access(&self.realm, &client.client, &self.user)
+                    .await?
+                    .is_ok(),
                 client,
                 in_use: is_in(SessionKind::Online),
                 offline: is_in(SessionKind::Offline),
@@ -67,37 +71,32 @@ impl Account {
     /// Lists the user's consents.
     pub(crate) async fn consents(&self) -> Result<Vec<Consent>, Error> {
         self.require(READS_CONSENT)?;
-        self.core.admin().list_consents(&self.actor, &self.realm, self.id()).await
+        self.operations.list_consents(self.id()).await
     }
 
     /// Returns the user's consent for a client; [`Error::NotFound`] if there is no such client.
     pub(crate) async fn consent(&self, client_id: &str) -> Result<Option<Consent>, Error> {
         self.require(READS_CONSENT)?;
         let client =
-            self.core.client(&self.realm, client_id).await?.ok_or(Error::NotFound(EntityKind::Client))?;
-        self.core.consent(&self.realm.id, self.id(), &client.client.id).await
+            self.gateway.client(&self.realm, client_id).await?.ok_or(Error::NotFound(EntityKind::Client))?;
+        self.gateway.consent(&self.realm.id, self.id(), &client.client.id).await
     }
 
     /// Replaces the scopes that the user has granted to a client.
     pub(crate) async fn grant(&self, client_id: &str, scopes: &[ScopeId]) -> Result<Consent, Error> {
         let client = self.client_to_change(client_id, EventType::GrantConsentError).await?;
-        let existed = self
-            .core
-            .admin()
-            .set_own_consent(&self.actor, &self.realm, self.id(), &client.client, scopes)
-            .await?;
+        let existed = self.operations.set_own_consent(self.id(), &client.client, scopes).await?;
         let kind = if existed { EventType::UpdateConsent } else { EventType::GrantConsent };
         let names: Vec<_> = self.realm.scopes_of(scopes).map(|scope| scope.name.as_str()).collect();
         self.emit(kind, &[("granted_client", client_id), ("scope", &names.join(" "))]);
-        let consent = self.core.consent(&self.realm.id, self.id(), &client.client.id).await?;
+        let consent = self.gateway.consent(&self.realm.id, self.id(), &client.client.id).await?;
         consent.ok_or_else(|| Error::Internal("consent not found after it was granted".into()))
     }
 
     /// Revokes the user's consent for a client, and the client's tokens.
     pub(crate) async fn revoke(&self, client_id: &str) -> Result<(), Error> {
         let client = self.client_to_change(client_id, EventType::RevokeGrantError).await?;
-        Box::pin(self.core.admin().revoke_consent(&self.actor, &self.realm, self.id(), &client.client))
-            .await?;
+        self.operations.revoke_consent(self.id(), &client.client).await?;
         self.emit(EventType::RevokeGrant, &[("revoked_client", client_id)]);
         Ok(())
     }
@@ -105,10 +104,10 @@ impl Account {
     /// Returns the client whose consent is to change, or emits an event of the type `failure`.
     async fn client_to_change(&self, client_id: &str, failure: EventType) -> Result<Arc<ClientView>, Error> {
         self.require(MANAGES_CONSENT)?;
-        let client = self.core.client(&self.realm, client_id).await?;
+        let client = self.gateway.client(&self.realm, client_id).await?;
         if client.is_none() {
             let error = Some(EventError::ClientNotFound.to_string());
-            self.core.events.emit(&Event { error, ..self.event(failure, &[]) });
+            self.gateway.emit(&Event { error, ..self.event(failure, &[]) });
         }
         client.ok_or(Error::NotFound(EntityKind::Client))
     }

@@ -2,10 +2,7 @@
 
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{Error, RealmView, account::credentials::is_removable_by_owner, auth::recovery_codes};
-use keyraft_login::{
-    flow::{Flows, levels},
-    second_factor,
-};
+use keyraft_login::flow::{Flows, levels};
 use keyraft_model::{
     Client, Conflict, Credential, EntityKind, EventType, Flow, Requirement, UnixMs, WebAuthnPolicyKind,
     credential_type,
@@ -123,13 +120,13 @@ impl Account {
     /// Lists all of the user's credentials, without their secrets.
     pub(crate) async fn credentials(&self) -> Result<Vec<Credential>, Error> {
         self.require(READS_PROFILE)?;
-        self.core.list_credentials(&self.actor, &self.realm, self.id()).await
+        self.operations.list_credentials(self.id()).await
     }
 
     /// Lists the types that an enabled step of any flow checks. Devices whose trust has expired are left out.
     pub(crate) async fn containers(&self) -> Result<Vec<Container>, Error> {
         let mut all = self.credentials().await?;
-        let now = self.core.now().await?;
+        let now = self.gateway.now().await?;
         all.retain(|held| {
             held.kind != credential_type::TRUSTED_DEVICE
                 || Details::of(held).expires.is_some_and(|expires| now < UnixMs(expires))
@@ -171,7 +168,7 @@ impl Account {
         if is_taken && !wanted.is_empty() {
             return Err(Error::Conflict { what: Conflict::UserLabel, name: label.to_owned() });
         }
-        self.core.label_credential(&self.actor, &self.realm, self.id(), &found.id, label).await
+        self.operations.label_credential(self.id(), &found.id, label).await
     }
 
     /// Removes a credential for a caller who signed in to `client`. A password can only be replaced.
@@ -193,7 +190,7 @@ impl Account {
         if !self.is_level_enough(&found.kind, client, session).await? {
             return Ok(Removal::NeedsStepUp(found.kind));
         }
-        self.core.delete_credential(&self.actor, &self.realm, self.id(), &found.id).await?;
+        self.operations.delete_credential(self.id(), &found.id).await?;
         let mut details = vec![("credential_type", found.kind.as_str()), ("selected_credential_id", id)];
         details.extend(found.user_label.as_deref().map(|label| ("credential_user_label", label)));
         if found.kind == credential_type::OTP {
@@ -219,8 +216,8 @@ impl Account {
         session: Option<&UserSession>,
     ) -> Result<bool, Error> {
         let realm = &self.realm;
-        let now = self.core.now().await?;
-        if second_factor::needs_step_up(&self.core, realm, &self.user, session, kind, now).await? {
+        let now = self.gateway.now().await?;
+        if self.gateway.needs_step_up(realm, &self.user, session, kind, now).await? {
             return Ok(false);
         }
         let flows = Flows::of(realm);

@@ -7,14 +7,12 @@ use std::sync::Arc;
 use http::HeaderMap;
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{
-    Core, Error, RealmView,
-    broker::customer,
-    identity::actor::{Actor, CustomerAccess},
-    services::mail::MailError,
+    Error, RealmView, broker::customer, identity::actor::CustomerAccess, services::mail::MailError,
 };
 use keyraft_crypto::Secret;
+use keyraft_gateway::Gateway;
 use keyraft_management::{
-    Administration, AdministrationExt as _,
+    CheckedOperations,
     organizations::{InvitationInput, Invitations, Members, TxtRecord},
     scim_tokens::ScimTokenInput,
 };
@@ -43,10 +41,9 @@ pub(crate) struct DomainState<'a> {
 
 /// A verified customer with their organization.
 pub(crate) struct Customer {
-    pub(crate) core: Core,
+    pub(crate) operations: CheckedOperations,
     pub(crate) realm: Arc<RealmView>,
     pub(crate) organization: Organization,
-    pub(crate) actor: Actor,
     origin: RequestOrigin,
 }
 
@@ -81,34 +78,35 @@ impl Account {
         let mut own = self.administered(session).into_iter();
         let organization = own.find(|own| alias.is_none_or(|alias| own.alias == alias)).ok_or(DENIED)?;
         let access = CustomerAccess::Member(&self.user);
-        Customer::verify(&self.core, &self.realm, &self.origin, organization, access).await?.ok_or(DENIED)
+        Customer::verify(&self.gateway, &self.realm, &self.origin, organization, access).await?.ok_or(DENIED)
     }
 }
 
 impl Customer {
     /// Returns the customer, if `access` shows that they may administer the organization.
     pub(crate) async fn verify(
-        core: &Core,
+        gateway: &Gateway,
         realm: &Arc<RealmView>,
         origin: &RequestOrigin,
         organization: &Organization,
         access: CustomerAccess<'_>,
     ) -> Result<Option<Self>, Error> {
-        Ok(Box::pin(core.customer(realm, organization, access)).await?.map(|actor| Self {
-            core: core.clone(),
+        let Some(actor) = Box::pin(gateway.customer(realm, organization, access)).await? else {
+            return Ok(None);
+        };
+
+        let actor = actor.with_request(request_info(realm, origin));
+        Ok(Some(Self {
+            operations: gateway.operations(actor, Arc::clone(realm)),
             realm: Arc::clone(realm),
             organization: organization.clone(),
-            actor: actor.with_request(request_info(realm, origin)),
             origin: origin.clone(),
         }))
     }
 
-    pub(crate) fn admin(&self) -> Administration<'_> {
-        self.core.admin()
-    }
-
     pub(crate) fn may(&self, part: SelfServicePart) -> bool {
-        is_available(&self.realm, part) && self.actor.may_use(&self.realm, &self.organization.id, part)
+        is_available(&self.realm, part)
+            && self.operations.actor().may_use(&self.realm, &self.organization.id, part)
     }
 
     fn require(&self, part: SelfServicePart) -> Result<(), Error> {
@@ -122,16 +120,7 @@ impl Customer {
     pub(crate) async fn members(&self, search: &str, first: i64, max: i64) -> Result<Vec<User>, Error> {
         let search = search.trim().chars().filter(|letter| !letter.is_control()).take(MAX_SEARCH).collect();
         let query = Members { search, ..Members::default() };
-        self.admin()
-            .list_organization_members(
-                &self.actor,
-                &self.realm,
-                &self.organization.id,
-                &query,
-                first,
-                Some(max),
-            )
-            .await
+        self.operations.list_organization_members(&self.organization.id, &query, first, Some(max)).await
     }
 
     /// Returns the defined ones among the roles that a member or a group was given.
@@ -153,9 +142,7 @@ impl Customer {
 
     pub(crate) async fn invitations(&self, first: i64, max: i64) -> Result<Vec<Invitation>, Error> {
         let all = Invitations::default();
-        self.admin()
-            .list_invitations(&self.actor, &self.realm, &self.organization.id, &all, first, Some(max))
-            .await
+        self.operations.list_invitations(&self.organization.id, &all, first, Some(max)).await
     }
 
     fn mail<'a>(&'a self, headers: &'a HeaderMap) -> EmailRequest<'a> {
@@ -169,32 +156,17 @@ impl Customer {
         roles: Vec<String>,
     ) -> Result<Result<(), MailError>, Error> {
         let input = InvitationInput { email: Some(email.to_owned()), roles, ..InvitationInput::default() };
-        Box::pin(self.admin().invite(
-            &self.actor,
-            &self.realm,
-            &self.organization,
-            &input,
-            &self.mail(headers),
-        ))
-        .await
+        self.operations.invite(&self.organization, &input, &self.mail(headers)).await
     }
 
     pub(crate) async fn resend(&self, headers: &HeaderMap, id: &str) -> Result<Result<(), MailError>, Error> {
         let mail = self.mail(headers);
-        Box::pin(self.admin().resend_invitation(
-            &self.actor,
-            &self.realm,
-            &self.organization,
-            &id.into(),
-            &mail,
-        ))
-        .await
+        self.operations.resend_invitation(&self.organization, &id.into(), &mail).await
     }
 
     pub(crate) async fn withdraw_invitation(&self, id: &str) -> Result<(), Error> {
-        let invitation =
-            self.admin().find_invitation(&self.actor, &self.realm, &self.organization.id, &id.into()).await?;
-        self.admin().delete_invitation(&self.actor, &self.realm, &invitation).await
+        let invitation = self.operations.find_invitation(&self.organization.id, &id.into()).await?;
+        self.operations.delete_invitation(&invitation).await
     }
 
     /// Returns the domains, and then the claims.
@@ -224,7 +196,7 @@ impl Customer {
         }
         let rules =
             SignInRules { provider: provider.filter(|_| requires_provider), second_factor, ..self.rules()? };
-        Box::pin(self.admin().set_sign_in_rules(&self.actor, &self.realm, &self.organization, rules)).await
+        self.operations.set_sign_in_rules(&self.organization, rules).await
     }
 
     pub(crate) fn scim_url(&self) -> String {
@@ -232,7 +204,7 @@ impl Customer {
     }
 
     pub(crate) async fn tokens(&self) -> Result<Vec<ScimToken>, Error> {
-        self.admin().list_organization_scim_tokens(&self.actor, &self.realm, &self.organization.id).await
+        self.operations.list_organization_scim_tokens(&self.organization.id).await
     }
 
     /// Issues a SCIM token. `expiration` is its lifespan in seconds.
@@ -249,6 +221,6 @@ impl Customer {
             expiration,
             ..ScimTokenInput::default()
         };
-        self.admin().create_scim_token(&self.actor, &self.realm, &input).await
+        self.operations.create_scim_token(&input).await
     }
 }

@@ -103,7 +103,7 @@ impl Account {
         } else if changes_address && Box::pin(self.address_needs_step_up(session)).await? {
             faults.push(fault(user_attribute::EMAIL, "acrNotFulfilled"));
         }
-        let conflict = match self.core.is_free(realm, wanted, Some(self.id())).await {
+        let conflict = match self.gateway.is_free(realm, wanted, Some(self.id())).await {
             Ok(()) => None,
             Err(Error::Conflict { what, .. }) => Some(taken(what)),
             Err(error) => return Err(error),
@@ -123,7 +123,6 @@ impl Account {
         scopes: &[String],
         merge: impl Fn(&MultiAttributes) -> MultiAttributes + Send + Sync,
     ) -> Result<Result<(), Rejection>, Error> {
-        let realm = &self.realm;
         let stored = user_profile::values_of(&self.user.user);
         let checked = match self.check_profile(session, scopes, &merge(&stored)).await? {
             Ok(checked) => checked,
@@ -131,7 +130,7 @@ impl Account {
         };
 
         // Merges again into the latest stored attributes, so that concurrent changes to other attributes are kept.
-        match self.core.update_own_profile(&self.actor, realm, self.id(), scopes, merge).await {
+        match self.operations.update_own_profile(self.id(), scopes, merge).await {
             Ok(()) => {}
             Err(Error::Profile(faults)) => return Ok(Err(Rejection { faults, is_conflict: false })),
             Err(Error::Conflict { what, .. }) => {
@@ -147,8 +146,8 @@ impl Account {
 
     /// Whether the session is too weak to change the email address.
     async fn address_needs_step_up(&self, session: Option<&UserSession>) -> Result<bool, Error> {
-        let now = self.core.now().await?;
-        second_factor::needs_step_up(&self.core, &self.realm, &self.user, session, EMAIL_FACTOR, now).await
+        let now = self.gateway.now().await?;
+        self.gateway.needs_step_up(&self.realm, &self.user, session, EMAIL_FACTOR, now).await
     }
 
     /// Lists the groups of which the user is a direct member.

@@ -10,7 +10,7 @@ use super::{Account, MANAGES, READS_PROFILE};
 impl Account {
     /// Whether the realm lets users share resources.
     pub(crate) fn has_sharing(&self) -> bool {
-        self.core.allows_sharing(&self.realm)
+        self.gateway.allows_sharing(&self.realm)
     }
 
     /// Rejects a caller who lacks the roles to read resources, or whose realm does not allow sharing.
@@ -30,13 +30,13 @@ impl Account {
         max: usize,
     ) -> Result<Vec<UserResource>, Error> {
         self.require_sharing()?;
-        self.core.user_resources(&self.realm, self.id(), selection, name, first, max).await
+        self.gateway.user_resources(&self.realm, self.id(), selection, name, first, max).await
     }
 
     /// Returns a resource that the user owns.
     pub(crate) async fn resource(&self, id: &str) -> Result<UserResource, SharingError> {
         self.require_sharing()?;
-        self.core.owned_resource(&self.realm, self.id(), &id.into()).await
+        self.gateway.owned_resource(&self.realm, self.id(), &id.into()).await
     }
 
     /// Lists the users with granted or else with requested access to one of the user's resources.
@@ -45,7 +45,7 @@ impl Account {
         owned: &'a UserResource,
         granted: bool,
     ) -> Result<Vec<Share<'a>>, Error> {
-        self.core.shares(&self.realm, owned, granted).await
+        self.gateway.shares(&self.realm, owned, granted).await
     }
 
     /// Changes the access of other users to one of the user's resources.
@@ -56,6 +56,6 @@ impl Account {
         unlisted: UnlistedScopes,
     ) -> Result<(), SharingError> {
         self.require(MANAGES)?;
-        Box::pin(self.core.share_resource(&self.realm, owned, grants, unlisted)).await
+        self.operations.share_own_resource(owned, grants, unlisted).await
     }
 }

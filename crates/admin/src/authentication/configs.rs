@@ -1,9 +1,6 @@
 //! `authentication/config`, and the configuration below an execution.
 
-use keyraft_management::{
-    AdministrationExt as _,
-    flows::{ConfigInput, FlowError, masked_config},
-};
+use keyraft_management::flows::{ConfigInput, FlowError, masked_config};
 use keyraft_model::FlowId;
 use serde_json::json;
 
@@ -28,7 +25,7 @@ async fn create_for(cx: &Context, execution: Option<&FlowId>) -> Result<Reply, E
         taken: format!("Authentication execution configuration {alias} already exists"),
         ..FlowErrorMessages::default()
     };
-    let created = cx.core.admin().create_authenticator_config(&cx.actor, &cx.realm, execution, &input).await;
+    let created = cx.admin.create_authenticator_config(execution, &input).await;
     Ok(cx.created(created.map_err(|error| messages.into_error(error))?.as_str()))
 }
 
@@ -39,15 +36,12 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 
 /// `PUT config/{id}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    cx.core
-        .admin()
-        .update_authenticator_config(&cx.actor, &cx.realm, &cx.parameter("id").into(), &cx.input()?)
-        .await?;
+    cx.admin.update_authenticator_config(&cx.parameter("id").into(), &cx.input()?).await?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE config/{id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().delete_authenticator_config(&cx.actor, &cx.realm, &cx.parameter("id").into()).await?;
+    cx.admin.delete_authenticator_config(&cx.parameter("id").into()).await?;
     Ok(Reply::NoContent)
 }

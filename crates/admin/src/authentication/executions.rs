@@ -1,9 +1,6 @@
 //! `authentication/executions`, and the executions below a flow.
 
-use keyraft_management::{
-    AdministrationExt as _,
-    flows::{ExecutionUpdate, MoveDirection, ProviderExecutionInput, SubFlowInput},
-};
+use keyraft_management::flows::{ExecutionUpdate, MoveDirection, ProviderExecutionInput, SubFlowInput};
 use keyraft_model::{Flow, FlowId};
 use serde_json::Value;
 
@@ -44,7 +41,7 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
         priority: priority(&body)?,
         extra: body,
     };
-    let added = cx.core.admin().add_execution(&cx.actor, &cx.realm, parent, &input).await;
+    let added = cx.admin.add_execution(parent, &input).await;
     let id = added.map_err(|error| built_in(BUILT_IN_PARENT).into_error(error))?;
     Ok(Reply::Created(resource_url(&cx, &format!("executions/{id}"))))
 }
@@ -61,7 +58,7 @@ pub(crate) async fn add_flow(cx: Context) -> Result<Reply, Error> {
         priority: priority(&body)?,
         extra: body,
     };
-    let added = cx.core.admin().add_sub_flow(&cx.actor, &cx.realm, parent, &input).await;
+    let added = cx.admin.add_sub_flow(parent, &input).await;
     let id = added
         .map_err(|error| built_in("It is illegal to add sub-flow to a built in flow").into_error(error))?;
     Ok(Reply::Created(resource_url(&cx, &format!("flows/{id}"))))
@@ -75,17 +72,13 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
         taken: "Flow alias name already exists".to_owned(),
         ..FlowErrorMessages::default()
     };
-    cx.core
-        .admin()
-        .update_execution(&cx.actor, &cx.realm, flow, &input)
-        .await
-        .map_err(|error| messages.into_error(error))?;
+    cx.admin.update_execution(flow, &input).await.map_err(|error| messages.into_error(error))?;
     Ok(Reply::NoContent)
 }
 
 /// `POST executions`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
-    let created = cx.core.admin().create_execution(&cx.actor, &cx.realm, &cx.input()?).await;
+    let created = cx.admin.create_execution(&cx.input()?).await;
     Ok(cx.created(created.map_err(|error| built_in(BUILT_IN_PARENT).into_error(error))?.as_str()))
 }
 
@@ -100,7 +93,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 
 /// `DELETE executions/{executionId}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    let deleted = cx.core.admin().delete_execution(&cx.actor, &cx.realm, &path_id(&cx)).await;
+    let deleted = cx.admin.delete_execution(&path_id(&cx)).await;
     deleted.map_err(|error| {
         built_in("It is illegal to remove execution from a built in flow").into_error(error)
     })?;
@@ -109,12 +102,12 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
 
 /// `POST executions/{executionId}/raise-priority`.
 pub(crate) async fn raise(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().move_execution(&cx.actor, &cx.realm, &path_id(&cx), MoveDirection::Raise).await?;
+    cx.admin.move_execution(&path_id(&cx), MoveDirection::Raise).await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST executions/{executionId}/lower-priority`.
 pub(crate) async fn lower(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().move_execution(&cx.actor, &cx.realm, &path_id(&cx), MoveDirection::Lower).await?;
+    cx.admin.move_execution(&path_id(&cx), MoveDirection::Lower).await?;
     Ok(Reply::NoContent)
 }

@@ -1,9 +1,6 @@
 //! `authentication/flows`.
 
-use keyraft_management::{
-    AdministrationExt as _,
-    flows::{CopyInput, FlowInput},
-};
+use keyraft_management::flows::{CopyInput, FlowInput};
 use keyraft_model::{Flow, FlowId};
 use keyraft_realm::flows::walk::walk;
 use serde_json::json;
@@ -30,7 +27,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let input: FlowInput = cx.input()?;
     let taken = format!("Flow {} already exists", input.alias.as_deref().unwrap_or_default());
     let messages = FlowErrorMessages { taken, ..FlowErrorMessages::default() };
-    let made = cx.core.admin().create_flow(&cx.actor, &cx.realm, &input).await;
+    let made = cx.admin.create_flow(&input).await;
     Ok(cx.created(made.map_err(|error| messages.into_error(error))?.as_str()))
 }
 
@@ -51,7 +48,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
         taken: "Flow alias name already exists".to_owned(),
         ..FlowErrorMessages::default()
     };
-    let done = cx.core.admin().update_flow(&cx.actor, &cx.realm, &id, &input).await;
+    let done = cx.admin.update_flow(&id, &input).await;
     done.map_err(|error| messages.into_error(error))?;
     Ok(Reply::NoContent)
 }
@@ -60,7 +57,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let messages =
         FlowErrorMessages { built_in: "Can't delete built in flow", ..FlowErrorMessages::default() };
-    let done = cx.core.admin().delete_flow(&cx.actor, &cx.realm, &FlowId::from(cx.parameter("id"))).await;
+    let done = cx.admin.delete_flow(&FlowId::from(cx.parameter("id"))).await;
     done.map_err(|error| messages.into_error(error))?;
     Ok(Reply::NoContent)
 }
@@ -69,7 +66,7 @@ pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn copy(cx: Context) -> Result<Reply, Error> {
     let body = cx.object("{*}")?;
     let input = CopyInput { new_name: string(&body, "newName"), extra: body };
-    let id = cx.core.admin().copy_flow(&cx.actor, &cx.realm, cx.parameter("flowAlias"), &input).await?;
+    let id = cx.admin.copy_flow(cx.parameter("flowAlias"), &input).await?;
     Ok(cx.created(id.as_str()))
 }
 

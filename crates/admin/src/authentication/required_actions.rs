@@ -2,9 +2,8 @@
 
 use http::StatusCode;
 use keyraft_core::Error as CoreError;
-use keyraft_management::{
-    AdministrationExt as _,
-    flows::{ActionConfigInput, ActionRegistration, FlowError, MoveDirection, required_action_properties},
+use keyraft_management::flows::{
+    ActionConfigInput, ActionRegistration, FlowError, MoveDirection, required_action_properties,
 };
 use keyraft_model::{ProviderDescriptor, RequiredAction, Setting};
 use keyraft_realm::{flows::catalog, settings::required_actions::ACTIONS};
@@ -43,18 +42,14 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 
 /// `PUT required-actions/{alias}`: expects the full representation.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    cx.core
-        .admin()
-        .update_required_action(&cx.actor, &cx.realm, cx.parameter("alias"), &cx.input()?)
-        .await
-        .map_err(map_not_found)?;
+    cx.admin.update_required_action(cx.parameter("alias"), &cx.input()?).await.map_err(map_not_found)?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE required-actions/{alias}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let alias = find_action(&cx).map_err(|_| not_found_with_period())?.alias.as_str();
-    cx.core.admin().delete_required_action(&cx.actor, &cx.realm, alias).await?;
+    cx.admin.delete_required_action(alias).await?;
     Ok(Reply::NoContent)
 }
 
@@ -77,15 +72,13 @@ pub(crate) async fn register(cx: Context) -> Result<Reply, Error> {
         name: string(&body, "name"),
         extra: body,
     };
-    cx.core.admin().register_required_action(&cx.actor, &cx.realm, &input).await.map_err(
-        |error| match error {
-            FlowError::Core(CoreError::Conflict { .. }) => {
-                let taken = "A Required Action Provider with given alias already exists.".to_owned();
-                Error::Described(StatusCode::CONFLICT, "conflict", taken)
-            }
-            other => other.into(),
-        },
-    )?;
+    cx.admin.register_required_action(&input).await.map_err(|error| match error {
+        FlowError::Core(CoreError::Conflict { .. }) => {
+            let taken = "A Required Action Provider with given alias already exists.".to_owned();
+            Error::Described(StatusCode::CONFLICT, "conflict", taken)
+        }
+        other => other.into(),
+    })?;
     Ok(Reply::NoContent)
 }
 
@@ -121,17 +114,13 @@ pub(crate) async fn delete_config(cx: Context) -> Result<Reply, Error> {
 }
 
 async fn configure(cx: &Context, input: Option<&ActionConfigInput>) -> Result<Reply, Error> {
-    cx.core.admin().configure_required_action(&cx.actor, &cx.realm, cx.parameter("alias"), input).await?;
+    cx.admin.configure_required_action(cx.parameter("alias"), input).await?;
     Ok(Reply::NoContent)
 }
 
 async fn shift(cx: Context, direction: MoveDirection) -> Result<Reply, Error> {
     let alias = find_action(&cx).map_err(|_| not_found_with_period())?.alias.as_str();
-    cx.core
-        .admin()
-        .move_required_action(&cx.actor, &cx.realm, alias, direction)
-        .await
-        .map_err(map_not_found)?;
+    cx.admin.move_required_action(alias, direction).await.map_err(map_not_found)?;
     Ok(Reply::NoContent)
 }
 

@@ -4,9 +4,8 @@ use std::collections::{BTreeSet, HashSet};
 
 use keyraft_authz::PolicySet;
 use keyraft_core::{authorization::representation::show_scope, identity::fine_grained::schema::EntityType};
-use keyraft_management::{
-    AdministrationExt as _,
-    authorization::{AccessVerdict, EvaluationInput, PolicyVerdict, TrialEvaluation, TrialToken},
+use keyraft_management::authorization::{
+    AccessVerdict, EvaluationInput, PolicyVerdict, TrialEvaluation, TrialToken,
 };
 use keyraft_model::authorization::{Rule, Scope};
 use keyraft_oidc::example;
@@ -19,15 +18,15 @@ use crate::{context::Context, error::Error, nulls, reply::Reply};
 pub(crate) async fn evaluate(cx: Context) -> Result<Reply, Error> {
     let (client, set) = server_for(&cx, false).await?;
     let input: EvaluationInput = cx.input()?;
-    let admin = cx.core.admin();
-    let subject = admin.trial_subject(&cx.actor, &cx.realm, &client, &input).await.map_err(refusal)?;
-    let claims = example::access_token(&cx.oidc, &cx.realm, &cx.origin, &subject.client, &subject.user)
-        .await
-        .map_err(refusal)?;
+    let subject = cx.admin.trial_subject(&client, &input).await.map_err(refusal)?;
+    let claims =
+        example::access_token(cx.gateway.oidc(), &cx.realm, &cx.origin, &subject.client, &subject.user)
+            .await
+            .map_err(refusal)?;
     let token = TrialToken { user: &subject.user, claims, ip: cx.origin.client_ip };
-    let evaluation = admin.evaluate_authorization(&cx.actor, &cx.realm, &client, &input, token).await;
+    let evaluation = cx.admin.evaluate_authorization(&client, &input, token).await;
     let evaluation = evaluation.map_err(refusal)?;
-    let mut response = if cx.core.has_authorization_schema(&cx.realm, &client.client.id) {
+    let mut response = if cx.gateway.has_authorization_schema(&cx.realm, &client.client.id) {
         of_admin_permissions(&evaluation, &input)
     } else {
         of_resource_server(evaluation, &set, &client.client.client_id, &input)

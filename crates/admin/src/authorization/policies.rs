@@ -11,10 +11,7 @@ use keyraft_core::{
     ClientView, Error as CoreError,
     authorization::representation::{PolicyForm, PolicyInput, PolicyQuery},
 };
-use keyraft_management::{
-    AdministrationExt as _,
-    authorization::{PolicyView, policy_providers},
-};
+use keyraft_management::authorization::{PolicyView, policy_providers};
 use keyraft_model::{Conflict, PolicyId, script};
 use keyraft_realm::representation::input::Input as _;
 
@@ -69,7 +66,7 @@ impl<'a> Request<'a> {
         if kind.is_some() {
             rest.remove(0);
         }
-        if kind == Some("resource") && cx.core.has_authorization_schema(&cx.realm, &client.client.id) {
+        if kind == Some("resource") && cx.gateway.has_authorization_schema(&cx.realm, &client.client.id) {
             return Err(Error::plain("Policy type not supported by feature admin-fine-grained-authz:v2"));
         }
         Ok(Self { cx, client, set, is_permission_tree, kind, rest })
@@ -110,19 +107,14 @@ impl<'a> Request<'a> {
             [] => self.list().await,
             ["search"] => self.search().await,
             ["providers"] => {
-                Ok(json(policy_providers(cx.core.policy_scripts(&cx.realm, &client.client.id).await?)))
+                Ok(json(policy_providers(cx.gateway.policy_scripts(&cx.realm, &client.client.id).await?)))
             }
             [id] => {
-                let found = cx
-                    .core
-                    .admin()
-                    .get_authz_policy(&cx.actor, &cx.realm, client, &id.into(), self.view())
-                    .await;
+                let found = cx.admin.get_authz_policy(client, &id.into(), self.view()).await;
                 found.map(json).map_err(refusal)
             }
             [id, what] => {
-                let related =
-                    cx.core.admin().authz_policy_relations(&cx.actor, &cx.realm, client, &id.into()).await;
+                let related = cx.admin.authz_policy_relations(client, &id.into()).await;
                 let related = related.map_err(refusal)?;
                 match what {
                     "associatedPolicies" => Ok(json(related.associated)),
@@ -151,19 +143,14 @@ impl<'a> Request<'a> {
             first,
             max,
         };
-        let found = cx
-            .core
-            .admin()
-            .list_authz_policies(&cx.actor, &cx.realm, &self.client, &query, self.view())
-            .await;
+        let found = cx.admin.list_authz_policies(&self.client, &query, self.view()).await;
         found.map(json_or_nothing).map_err(refusal)
     }
 
     async fn search(&self) -> Result<Reply, Error> {
         let cx = self.cx;
         let Some(name) = cx.query.get("name") else { return Ok(Reply::Status(StatusCode::BAD_REQUEST)) };
-        let found =
-            cx.core.admin().find_authz_policy(&cx.actor, &cx.realm, &self.client, name, self.view()).await;
+        let found = cx.admin.find_authz_policy(&self.client, name, self.view()).await;
         found.map(json_or_nothing).map_err(refusal)
     }
 
@@ -173,11 +160,7 @@ impl<'a> Request<'a> {
         let kind = self.set.policy(&id).ok_or_else(Error::no_path)?.rule.type_name();
         let is_typed = self.view().form == PolicyForm::Typed;
         let input = self.input(is_typed.then_some(kind))?;
-        cx.core
-            .admin()
-            .update_authz_policy(&cx.actor, &cx.realm, &self.client, &id, &input)
-            .await
-            .map_err(refusal)?;
+        cx.admin.update_authz_policy(&self.client, &id, &input).await.map_err(refusal)?;
         Ok(Reply::Status(StatusCode::CREATED))
     }
 }
@@ -205,7 +188,7 @@ pub(crate) async fn search_permissions(cx: Context) -> Result<Reply, Error> {
 /// `GET …/providers`, in either tree.
 pub(crate) async fn providers(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
-    Ok(json(policy_providers(cx.core.policy_scripts(&cx.realm, &client.client.id).await?)))
+    Ok(json(policy_providers(cx.gateway.policy_scripts(&cx.realm, &client.client.id).await?)))
 }
 
 /// `POST` to either tree, in the generic form, or to a type in it.
@@ -216,7 +199,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
         return Err(Error::no_path());
     }
     let input = request.input(request.kind)?;
-    match cx.core.admin().create_authz_policy(&cx.actor, &cx.realm, &request.client, &input).await {
+    match cx.admin.create_authz_policy(&request.client, &input).await {
         Err(CoreError::Conflict { what: Conflict::Policy, name }) => {
             let error = format!("Policy with name [{name}] already exists");
             Err(Error::Named(StatusCode::CONFLICT, error, "Conflicting policy"))
@@ -238,10 +221,6 @@ pub(crate) async fn update_permission(cx: Context) -> Result<Reply, Error> {
 /// `DELETE` of a policy or permission, in either tree.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let request = Request::of(&cx, false).await?;
-    cx.core
-        .admin()
-        .delete_authz_policy(&cx.actor, &cx.realm, &request.client, &request.id()?)
-        .await
-        .map_err(refusal)?;
+    cx.admin.delete_authz_policy(&request.client, &request.id()?).await.map_err(refusal)?;
     Ok(Reply::NoContent)
 }

@@ -2,7 +2,6 @@
 
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, authorization::representation::ResourceQuery};
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Conflict, ResourceId};
 
 use super::{filter, json, json_or_nothing, or_bare_404, refusal, server, to_json};
@@ -34,30 +33,20 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
         max,
     };
     let is_deep = cx.query.flag("deep").unwrap_or(true);
-    cx.core
-        .admin()
-        .list_authz_resources(&cx.actor, &cx.realm, &client, &query, is_deep)
-        .await
-        .map(json)
-        .map_err(refusal)
+    cx.admin.list_authz_resources(&client, &query, is_deep).await.map(json).map_err(refusal)
 }
 
 /// `GET …/resource/search`.
 pub(crate) async fn search(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
     let Some(name) = cx.query.get("name") else { return Ok(Reply::Status(StatusCode::BAD_REQUEST)) };
-    cx.core
-        .admin()
-        .find_authz_resource(&cx.actor, &cx.realm, &client, name)
-        .await
-        .map(json_or_nothing)
-        .map_err(refusal)
+    cx.admin.find_authz_resource(&client, name).await.map(json_or_nothing).map_err(refusal)
 }
 
 /// `POST …/resource`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
-    match cx.core.admin().create_authz_resource(&cx.actor, &cx.realm, &client, &cx.input()?).await {
+    match cx.admin.create_authz_resource(&client, &cx.input()?).await {
         Err(CoreError::Conflict { what: Conflict::Resource, name }) => {
             let description = format!("Resource with name [{name}] already exists.");
             Err(Error::Described(StatusCode::CONFLICT, "invalid_request", description))
@@ -69,46 +58,40 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
 /// `GET …/resource/{resource-id}`.
 pub(crate) async fn get(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
-    cx.core
-        .admin()
-        .get_authz_resource(&cx.actor, &cx.realm, &client, &id(&cx))
-        .await
-        .map(json)
-        .map_err(refusal)
+    cx.admin.get_authz_resource(&client, &id(&cx)).await.map(json).map_err(refusal)
 }
 
 /// `PUT …/resource/{resource-id}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
-    let updated =
-        cx.core.admin().update_authz_resource(&cx.actor, &cx.realm, &client, &id(&cx), &cx.input()?).await;
+    let updated = cx.admin.update_authz_resource(&client, &id(&cx), &cx.input()?).await;
     updated.map(|()| Reply::NoContent).map_err(refusal)
 }
 
 /// `DELETE …/resource/{resource-id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
-    cx.core.admin().delete_authz_resource(&cx.actor, &cx.realm, &client, &id(&cx)).await.map_err(refusal)?;
+    cx.admin.delete_authz_resource(&client, &id(&cx)).await.map_err(refusal)?;
     Ok(Reply::NoContent)
 }
 
 /// `GET …/resource/{resource-id}/attributes`.
 pub(crate) async fn attributes(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
-    let resource = cx.core.admin().get_authz_resource(&cx.actor, &cx.realm, &client, &id(&cx)).await;
+    let resource = cx.admin.get_authz_resource(&client, &id(&cx)).await;
     or_bare_404(resource.map(|resource| json(resource.attributes.unwrap_or_default())))
 }
 
 /// `GET …/resource/{resource-id}/scopes`.
 pub(crate) async fn scopes(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
-    let related = cx.core.admin().authz_resource_relations(&cx.actor, &cx.realm, &client, &id(&cx)).await;
+    let related = cx.admin.authz_resource_relations(&client, &id(&cx)).await;
     or_bare_404(related.map(|related| json(related.scopes)))
 }
 
 /// `GET …/resource/{resource-id}/permissions`.
 pub(crate) async fn permissions(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
-    let related = cx.core.admin().authz_resource_relations(&cx.actor, &cx.realm, &client, &id(&cx)).await;
+    let related = cx.admin.authz_resource_relations(&client, &id(&cx)).await;
     or_bare_404(related.map(|related| json(related.permissions)))
 }

@@ -2,7 +2,6 @@
 
 use http::StatusCode;
 use keyraft_core::authorization::representation::ScopeQuery;
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::AuthzScopeId;
 
 use super::{filter, json, json_or_nothing, or_bare_404, refusal, server, to_json};
@@ -22,59 +21,53 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
     let Page { first, max } = cx.query.page(Some(DEFAULT_MAX))?;
     let query = ScopeQuery { id: filter(&cx, "scopeId"), name: filter(&cx, "name"), first, max };
-    cx.core.admin().list_authz_scopes(&cx.actor, &cx.realm, &client, &query).await.map(json).map_err(refusal)
+    cx.admin.list_authz_scopes(&client, &query).await.map(json).map_err(refusal)
 }
 
 /// `GET …/scope/search`.
 pub(crate) async fn search(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
     let Some(name) = cx.query.get("name") else { return Ok(Reply::Status(StatusCode::BAD_REQUEST)) };
-    cx.core
-        .admin()
-        .find_authz_scope(&cx.actor, &cx.realm, &client, name)
-        .await
-        .map(json_or_nothing)
-        .map_err(refusal)
+    cx.admin.find_authz_scope(&client, name).await.map(json_or_nothing).map_err(refusal)
 }
 
 /// `POST …/scope`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
-    let created = cx.core.admin().create_authz_scope(&cx.actor, &cx.realm, &client, &cx.input()?).await;
+    let created = cx.admin.create_authz_scope(&client, &cx.input()?).await;
     Ok(Reply::CreatedEntity(to_json(created.map_err(refusal)?)))
 }
 
 /// `GET …/scope/{scope-id}`.
 pub(crate) async fn get(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
-    or_bare_404(cx.core.admin().get_authz_scope(&cx.actor, &cx.realm, &client, &id(&cx)).await.map(json))
+    or_bare_404(cx.admin.get_authz_scope(&client, &id(&cx)).await.map(json))
 }
 
 /// `PUT …/scope/{scope-id}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
-    let updated =
-        cx.core.admin().update_authz_scope(&cx.actor, &cx.realm, &client, &id(&cx), &cx.input()?).await;
+    let updated = cx.admin.update_authz_scope(&client, &id(&cx), &cx.input()?).await;
     or_bare_404(updated.map(|()| Reply::NoContent))
 }
 
 /// `DELETE …/scope/{scope-id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
-    let deleted = cx.core.admin().delete_authz_scope(&cx.actor, &cx.realm, &client, &id(&cx)).await;
+    let deleted = cx.admin.delete_authz_scope(&client, &id(&cx)).await;
     or_bare_404(deleted.map(|()| Reply::NoContent))
 }
 
 /// `GET …/scope/{scope-id}/resources`.
 pub(crate) async fn resources(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
-    let related = cx.core.admin().authz_scope_relations(&cx.actor, &cx.realm, &client, &id(&cx)).await;
+    let related = cx.admin.authz_scope_relations(&client, &id(&cx)).await;
     or_bare_404(related.map(|related| json(related.resources)))
 }
 
 /// `GET …/scope/{scope-id}/permissions`.
 pub(crate) async fn permissions(cx: Context) -> Result<Reply, Error> {
     let (client, _) = server(&cx).await?;
-    let related = cx.core.admin().authz_scope_relations(&cx.actor, &cx.realm, &client, &id(&cx)).await;
+    let related = cx.admin.authz_scope_relations(&client, &id(&cx)).await;
     or_bare_404(related.map(|related| json(related.permissions)))
 }

@@ -2,10 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, Field};
-use keyraft_management::{
-    AdministrationExt as _,
-    identity_providers::{self, discovery},
-};
+use keyraft_management::identity_providers::{self, discovery};
 
 use crate::{context::Context, error::Error, form::Form, json as body, key_files, reply::Reply};
 
@@ -16,7 +13,7 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
             return Err(Error::plain("HTTP 400 Bad Request"));
         };
         known(kind)?;
-        let now = cx.core.now().await?;
+        let now = cx.gateway.now().await?;
         return Ok(Reply::Json(discovery::parse(kind, file, now).map_err(import_error)?.into()));
     }
     let representation = cx.object("{*}")?;
@@ -25,7 +22,7 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
         return Err(Error::plain("HTTP 400 Bad Request"));
     };
     known(kind)?;
-    let config = cx.core.admin().discover_provider_config(&cx.actor, &cx.realm, kind, address).await;
+    let config = cx.admin.discover_provider_config(kind, address).await;
     Ok(Reply::Json(config.map_err(import_error)?.into()))
 }
 

@@ -1,10 +1,7 @@
 //! `identity-provider/instances/{alias}/mappers`.
 
 use keyraft_core::{Error as CoreError, broker::mappers::mappers_of};
-use keyraft_management::{
-    AdministrationExt as _,
-    identity_providers::{self, IdentityProviderMapperInput},
-};
+use keyraft_management::identity_providers::{self, IdentityProviderMapperInput};
 use keyraft_model::{Conflict, IdentityProviderMapper};
 use serde_json::{Map, Value, json};
 
@@ -63,7 +60,7 @@ fn read_body(cx: &Context) -> Result<IdentityProviderMapperInput, Error> {
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let kind = find_provider(&cx)?.provider_id;
     let representation = read_body(&cx)?;
-    let made = cx.core.admin().add_identity_provider_mapper(&cx.actor, &cx.realm, &representation).await;
+    let made = cx.admin.add_identity_provider_mapper(&representation).await;
     let id = made.map_err(|error| match error {
         CoreError::Conflict { what: Conflict::BrokerMapper, name } => {
             Error::message(format!("Failed to add mapper '{name}' to identity provider [{kind}]."))
@@ -82,13 +79,13 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
             "$.id: expected {id}, as in the path, but it is missing or differs"
         )));
     }
-    cx.core.admin().update_identity_provider_mapper(&cx.actor, &cx.realm, &id, &representation).await?;
+    cx.admin.update_identity_provider_mapper(&id, &representation).await?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE …/mappers/{id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
     let id = mapper(&cx)?.id;
-    cx.core.admin().remove_identity_provider_mapper(&cx.actor, &cx.realm, &id).await?;
+    cx.admin.remove_identity_provider_mapper(&id).await?;
     Ok(Reply::NoContent)
 }

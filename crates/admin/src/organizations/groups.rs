@@ -3,7 +3,7 @@
 
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, UserRecord};
-use keyraft_management::{AdministrationExt as _, groups::representation::ShownRoles};
+use keyraft_management::groups::representation::ShownRoles;
 use keyraft_model::{Conflict, Group, GroupId, Organization, UserId};
 use keyraft_realm::{organization_index::groups_of, representation::group::GroupRepresentation};
 use serde_json::Value;
@@ -98,17 +98,17 @@ async fn create_or_move(cx: &Context, parent: &GroupId, taken: &str) -> Result<O
         other => other.into(),
     };
     let Some(id) = input.id.as_deref().filter(|id| !id.is_empty()) else {
-        let made = cx.core.admin().create_group(&cx.actor, &cx.realm, Some(parent), &input).await;
+        let made = cx.admin.create_group(Some(parent), &input).await;
         return made.map(Some).map_err(refused);
     };
-    let moved = cx.core.admin().move_group(&cx.actor, &cx.realm, named(cx, id)?, Some(parent), &input).await;
+    let moved = cx.admin.move_group(named(cx, id)?, Some(parent), &input).await;
     moved.map(|()| None).map_err(refused)
 }
 
 /// Returns 201 with the created group and its URL, or 204 after a move.
 async fn created(cx: &Context, made: Option<Group>, full: bool) -> Result<Reply, Error> {
     let Some(group) = made else { return Ok(Reply::NoContent) };
-    let realm = cx.core.realm(&cx.realm.name).await?.ok_or_else(Error::no_path)?;
+    let realm = cx.gateway.realm(&cx.realm.name).await?.ok_or_else(Error::no_path)?;
     let names = ShownRoles::default();
     let shape = GroupShape { full: full.then_some(&names), counted: false, access: None };
     let shown = representation::group(&realm, &group, shape);
@@ -154,7 +154,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let group = group(&cx)?;
     let input: GroupRepresentation = cx.input()?;
-    cx.core.admin().update_group(&cx.actor, &cx.realm, group, &input).await.map_err(|error| match error {
+    cx.admin.update_group(group, &input).await.map_err(|error| match error {
         CoreError::Conflict { .. } => Error::duplicate(),
         other => other.into(),
     })?;
@@ -164,7 +164,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
 /// `DELETE …/{group-id}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let group = group(&cx)?;
-    cx.core.admin().delete_group(&cx.actor, &cx.realm, group).await?;
+    cx.admin.delete_group(group).await?;
     Ok(Reply::NoContent)
 }
 
@@ -182,8 +182,7 @@ pub(crate) async fn list_members(cx: Context) -> Result<Reply, Error> {
     let organization = find_organization(&cx)?;
     let group = group(&cx)?;
     let page = cx.query.page(Some(DEFAULT_MAX))?;
-    let users =
-        cx.core.admin().list_members(&cx.actor, &cx.realm, &group.id, page.offset(), page.limit()).await?;
+    let users = cx.admin.list_members(&group.id, page.offset(), page.limit()).await?;
     members::list_reply(&cx, organization, &users, cx.query.flag("briefRepresentation").unwrap_or(false))
         .await
 }
@@ -191,7 +190,7 @@ pub(crate) async fn list_members(cx: Context) -> Result<Reply, Error> {
 /// The group and the user of the path.
 async fn member(cx: &Context) -> Result<(&Group, std::sync::Arc<UserRecord>), Error> {
     let group = group(cx)?;
-    let record = cx.core.user(&cx.realm, &UserId::from(cx.parameter("userId"))).await?;
+    let record = cx.gateway.user(&cx.realm, &UserId::from(cx.parameter("userId"))).await?;
     let record = record.ok_or_else(|| missing("User does not exist"))?;
     Ok((group, record))
 }
@@ -199,14 +198,14 @@ async fn member(cx: &Context) -> Result<(&Group, std::sync::Arc<UserRecord>), Er
 /// `PUT …/{group-id}/members/{userId}`: only members of the organization.
 pub(crate) async fn join(cx: Context) -> Result<Reply, Error> {
     let (group, record) = member(&cx).await?;
-    cx.core.admin().join_group(&cx.actor, &cx.realm, &record, group).await?;
+    cx.admin.join_group(&record, group).await?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE …/{group-id}/members/{userId}`; does nothing if the user is not a member.
 pub(crate) async fn leave(cx: Context) -> Result<Reply, Error> {
     let (group, record) = member(&cx).await?;
-    cx.core.admin().leave_group(&cx.actor, &cx.realm, &record, group).await?;
+    cx.admin.leave_group(&record, group).await?;
     Ok(Reply::NoContent)
 }
 

@@ -1,7 +1,7 @@
 //! `organizations/{org-id}/identity-providers`: the identity providers that an organization's members sign in with.
 
 use http::StatusCode;
-use keyraft_management::{AdministrationExt as _, identity_providers, organizations::LinkSettings};
+use keyraft_management::{identity_providers, organizations::LinkSettings};
 use keyraft_model::IdentityProvider;
 use keyraft_realm::{
     organization_index::identity_providers_of, representation::organization::LinkRepresentation,
@@ -41,10 +41,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     cx.require_media_type("application/json")?;
     let organization = find_organization(&cx)?;
-    cx.core
-        .admin()
-        .link_organization_identity_provider(&cx.actor, &cx.realm, &organization.id, &string_body(&cx.body))
-        .await?;
+    cx.admin.link_organization_identity_provider(&organization.id, &string_body(&cx.body)).await?;
     Ok(Reply::NoContent)
 }
 
@@ -60,24 +57,15 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
     let membership = cx.input::<LinkRepresentation>()?.membership().map_err(Error::message)?;
     let settings = LinkSettings { membership, routes: None };
     let organization = find_organization(&cx)?;
-    cx.core
-        .admin()
-        .update_organization_link(&cx.actor, &cx.realm, organization, &identity_provider.alias, &settings)
-        .await?;
+    cx.admin.update_organization_link(organization, &identity_provider.alias, &settings).await?;
     Ok(Reply::NoContent)
 }
 
 /// `DELETE …/{alias}`.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     find_linked(&cx, UNKNOWN)?;
-    cx.core
-        .admin()
-        .unlink_organization_identity_provider(
-            &cx.actor,
-            &cx.realm,
-            &find_organization(&cx)?.id,
-            cx.parameter("alias"),
-        )
+    cx.admin
+        .unlink_organization_identity_provider(&find_organization(&cx)?.id, cx.parameter("alias"))
         .await?;
     Ok(Reply::NoContent)
 }

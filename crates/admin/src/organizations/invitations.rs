@@ -4,10 +4,7 @@
 
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, Field, services::mail::MailError};
-use keyraft_management::{
-    AdministrationExt as _,
-    organizations::{InvitationInput, Invitations},
-};
+use keyraft_management::organizations::{InvitationInput, Invitations};
 use keyraft_model::{EntityKind, Invitation, InvitationId, Organization, UserId};
 use serde_json::Value;
 
@@ -25,7 +22,7 @@ use crate::{
 /// Returns the invitation in the path if it belongs to the organization.
 async fn invitation(cx: &Context, organization: &Organization) -> Result<Invitation, Error> {
     let id = InvitationId::from(cx.parameter("id"));
-    cx.core.admin().find_invitation(&cx.actor, &cx.realm, &organization.id, &id).await.map_err(refused)
+    cx.admin.find_invitation(&organization.id, &id).await.map_err(refused)
 }
 
 /// Maps the errors of invitations to Keycloak's response bodies.
@@ -67,7 +64,7 @@ fn represent(invitation: &Invitation, is_expired: bool) -> Value {
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(None)?;
     let organization = find_organization(&cx)?;
-    let now = cx.core.now().await?;
+    let now = cx.gateway.now().await?;
     let text = |name: &str| cx.query.filled(name).unwrap_or_default().to_owned();
     let query = Invitations {
         search: text("search"),
@@ -81,37 +78,28 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
             other => return Err(Error::unknown_word("status", other, &["PENDING", "EXPIRED"])),
         },
     };
-    let listed = cx
-        .core
-        .admin()
-        .list_invitations(&cx.actor, &cx.realm, &organization.id, &query, page.offset(), page.limit())
-        .await?;
+    let listed = cx.admin.list_invitations(&organization.id, &query, page.offset(), page.limit()).await?;
     Ok(Reply::Json(listed.iter().map(|one| represent(one, one.is_expired(now))).collect()))
 }
 
 /// `GET …/{id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let invitation = invitation(&cx, find_organization(&cx)?).await?;
-    let now = cx.core.now().await?;
+    let now = cx.gateway.now().await?;
     Ok(Reply::Json(represent(&invitation, invitation.is_expired(now))))
 }
 
 /// `DELETE …/{id}`: invalidates the invitation's link.
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let invitation = invitation(&cx, find_organization(&cx)?).await?;
-    cx.core.admin().delete_invitation(&cx.actor, &cx.realm, &invitation).await?;
+    cx.admin.delete_invitation(&invitation).await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST …/{id}/resend`: replaces the invitation with one that has a new link.
 pub(crate) async fn resend(cx: Context) -> Result<Reply, Error> {
     let id = InvitationId::from(cx.parameter("id"));
-    reply(
-        cx.core
-            .admin()
-            .resend_invitation(&cx.actor, &cx.realm, find_organization(&cx)?, &id, &cx.email())
-            .await,
-    )
+    reply(cx.admin.resend_invitation(find_organization(&cx)?, &id, &cx.email()).await)
 }
 
 /// `POST members/invite-user`: invites an email address, whether or not it has an account yet.
@@ -129,13 +117,13 @@ pub(crate) async fn invite(cx: Context) -> Result<Reply, Error> {
             .map(str::to_owned)
             .collect(),
     };
-    reply(cx.core.admin().invite(&cx.actor, &cx.realm, find_organization(&cx)?, &input, &cx.email()).await)
+    reply(cx.admin.invite(find_organization(&cx)?, &input, &cx.email()).await)
 }
 
 /// `POST members/invite-existing-user`.
 pub(crate) async fn invite_user(cx: Context) -> Result<Reply, Error> {
     let id = UserId::from(field(&cx, "id").unwrap_or_default());
-    reply(cx.core.admin().invite_user(&cx.actor, &cx.realm, find_organization(&cx)?, &id, &cx.email()).await)
+    reply(cx.admin.invite_user(find_organization(&cx)?, &id, &cx.email()).await)
 }
 
 fn reply(sent: Result<Result<(), MailError>, CoreError>) -> Result<Reply, Error> {

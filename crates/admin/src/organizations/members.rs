@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_core::{Error as CoreError, UserRecord, identity::actor::AdminResource};
-use keyraft_management::{AdministrationExt as _, organizations::Members};
+use keyraft_management::organizations::Members;
 use keyraft_model::{EntityKind, Organization, User, UserId};
 use keyraft_realm::{admin_roles::Permission, representation::organization::MembershipType};
 use serde_json::{Value, json};
@@ -23,7 +23,7 @@ pub(super) async fn member(cx: &Context) -> Result<Arc<UserRecord>, Error> {
 /// Returns the user in the path.
 async fn user(cx: &Context) -> Result<Arc<UserRecord>, Error> {
     let id = UserId::from(cx.parameter("member-id"));
-    cx.core.user(&cx.realm, &id).await?.ok_or_else(Error::no_path)
+    cx.gateway.user(&cx.realm, &id).await?.ok_or_else(Error::no_path)
 }
 
 /// Returns Keycloak's `MemberRepresentation`. `totp` is whether the user has an OTP credential, or `None` for the brief
@@ -45,8 +45,7 @@ pub(super) async fn list_reply(
     if !cx.actor.may_have(Permission::ViewMembers) {
         return Ok(Reply::Json(json!([])));
     }
-    let with_otp =
-        if brief { None } else { Some(cx.core.admin().with_otp(&cx.actor, &cx.realm, members).await?) };
+    let with_otp = if brief { None } else { Some(cx.admin.with_otp(members).await?) };
     let shown = members.iter().map(|user| {
         let totp = with_otp.as_ref().map(|with_otp| with_otp.contains(&user.id));
         as_member(cx, user, organization, totp)
@@ -69,25 +68,15 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
         exact: cx.query.flag("exact").unwrap_or(false),
         managed: kind.transpose()?,
     };
-    let members = cx
-        .core
-        .admin()
-        .list_organization_members(
-            &cx.actor,
-            &cx.realm,
-            &organization.id,
-            &query,
-            page.offset(),
-            page.limit(),
-        )
-        .await?;
+    let members =
+        cx.admin.list_organization_members(&organization.id, &query, page.offset(), page.limit()).await?;
     list_reply(&cx, organization, &members, true).await
 }
 
 /// `GET …/count`: a bare number.
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     let organization = find_organization(&cx)?;
-    let count = cx.core.admin().count_organization_members(&cx.actor, &cx.realm, &organization.id).await?;
+    let count = cx.admin.count_organization_members(&organization.id).await?;
     Ok(Reply::Json(json!(count)))
 }
 
@@ -103,11 +92,7 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
     cx.require_media_type("application/json")?;
     let organization = find_organization(&cx)?;
     let id = super::identity_providers::string_body(&cx.body);
-    let joined = cx
-        .core
-        .admin()
-        .join_organization(&cx.actor, &cx.realm, organization, &UserId::from(id.as_str()))
-        .await;
+    let joined = cx.admin.join_organization(organization, &UserId::from(id.as_str())).await;
     joined.map_err(|error| match error {
         CoreError::NotFound(EntityKind::User) => Error::no_path(),
         other => other.into(),
@@ -119,7 +104,7 @@ pub(crate) async fn add(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let organization = find_organization(&cx)?;
     let id = UserId::from(cx.parameter("member-id"));
-    let left = cx.core.admin().leave_organization(&cx.actor, &cx.realm, organization, &id).await;
+    let left = cx.admin.leave_organization(organization, &id).await;
     left.map_err(|error| match error {
         CoreError::NotFound(_) => Error::no_path(),
         other => other.into(),
@@ -136,7 +121,7 @@ pub(crate) async fn set_membership_type(cx: Context) -> Result<Reply, Error> {
         name => MembershipType::parse(name).map_err(Error::message)?,
     };
     let id = UserId::from(cx.parameter("member-id"));
-    let changed = cx.core.admin().set_membership_type(&cx.actor, &cx.realm, organization, &id, kind).await;
+    let changed = cx.admin.set_membership_type(organization, &id, kind).await;
     changed.map_err(|error| match error {
         CoreError::NotFound(_) => Error::no_path(),
         other => other.into(),

@@ -1,10 +1,7 @@
 //! Keyraft's additions below `organizations/{org-id}`: roles, domain claims, sign-in rules and the set-up link.
 
 use keyraft_core::identity::actor::AdminResource;
-use keyraft_management::{
-    AdministrationExt as _,
-    organizations::{SignInRulesInput, TxtRecord},
-};
+use keyraft_management::organizations::{SignInRulesInput, TxtRecord};
 use keyraft_model::Organization;
 use keyraft_realm::{admin_roles::Permission, organization_roles};
 use serde_json::json;
@@ -40,10 +37,7 @@ pub(crate) async fn member_roles(cx: Context) -> Result<Reply, Error> {
 /// `PUT members/{member-id}/roles`: the body lists the direct roles.
 pub(crate) async fn set_member_roles(cx: Context) -> Result<Reply, Error> {
     let id = &find_organization(&cx)?.id;
-    cx.core
-        .admin()
-        .set_member_roles(&cx.actor, &cx.realm, id, &cx.parameter("member-id").into(), &role_names(&cx)?)
-        .await?;
+    cx.admin.set_member_roles(id, &cx.parameter("member-id").into(), &role_names(&cx)?).await?;
     Ok(Reply::NoContent)
 }
 
@@ -51,7 +45,7 @@ pub(crate) async fn set_member_roles(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn set_group_roles(cx: Context) -> Result<Reply, Error> {
     let id = &find_organization(&cx)?.id;
     let group = &cx.parameter("group-id").into();
-    cx.core.admin().set_organization_group_roles(&cx.actor, &cx.realm, id, group, &role_names(&cx)?).await?;
+    cx.admin.set_organization_group_roles(id, group, &role_names(&cx)?).await?;
     Ok(Reply::NoContent)
 }
 
@@ -64,25 +58,19 @@ pub(crate) async fn list_claims(cx: Context) -> Result<Reply, Error> {
 
 /// `DELETE domain-claims/{name}`.
 pub(crate) async fn withdraw_claim(cx: Context) -> Result<Reply, Error> {
-    cx.core
-        .admin()
-        .withdraw_domain_claim(&cx.actor, &cx.realm, find_organization(&cx)?, cx.parameter("name"))
-        .await?;
+    cx.admin.withdraw_domain_claim(find_organization(&cx)?, cx.parameter("name")).await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST domain-claims/{name}/approve`.
 pub(crate) async fn approve_claim(cx: Context) -> Result<Reply, Error> {
-    cx.core
-        .admin()
-        .approve_domain(&cx.actor, &cx.realm, find_organization(&cx)?, cx.parameter("name"))
-        .await?;
+    cx.admin.approve_domain(find_organization(&cx)?, cx.parameter("name")).await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST domain-claims/{name}/verify`.
 pub(crate) async fn verify_claim(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().prove_domain(&cx.actor, &cx.realm, find_organization(&cx)?, cx.parameter("name")).await?;
+    cx.admin.prove_domain(find_organization(&cx)?, cx.parameter("name")).await?;
     Ok(Reply::NoContent)
 }
 
@@ -94,7 +82,7 @@ pub(crate) async fn read_rules(cx: Context) -> Result<Reply, Error> {
 /// `PUT sign-in-rules`.
 pub(crate) async fn set_rules(cx: Context) -> Result<Reply, Error> {
     let input: SignInRulesInput = cx.input()?;
-    cx.core.admin().set_sign_in_rules(&cx.actor, &cx.realm, find_organization(&cx)?, input.rules()).await?;
+    cx.admin.set_sign_in_rules(find_organization(&cx)?, input.rules()).await?;
     Ok(Reply::NoContent)
 }
 
@@ -107,16 +95,12 @@ pub(crate) async fn read_link(cx: Context) -> Result<Reply, Error> {
 /// `POST set-up-link`.
 pub(crate) async fn send_link(cx: Context) -> Result<Reply, Error> {
     let organization = find_organization(&cx)?;
-    let sent = cx
-        .core
-        .admin()
-        .send_set_up_link(&cx.actor, &cx.realm, organization, &cx.input()?, &cx.email())
-        .await?;
+    let sent = cx.admin.send_set_up_link(organization, &cx.input()?, &cx.email()).await?;
     sent.map(|()| Reply::NoContent).map_err(|_| failed("Failed to send the set-up link".to_owned()))
 }
 
 /// `DELETE set-up-link`.
 pub(crate) async fn revoke_link(cx: Context) -> Result<Reply, Error> {
-    cx.core.admin().revoke_set_up_link(&cx.actor, &cx.realm, find_organization(&cx)?).await?;
+    cx.admin.revoke_set_up_link(find_organization(&cx)?).await?;
     Ok(Reply::NoContent)
 }

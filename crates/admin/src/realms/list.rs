@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use axum::body::Body;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use keyraft_core::{Core, identity::actor::Actor};
-use keyraft_management::{AdministrationExt as _, lists::RealmSummary};
+use keyraft_management::CheckedOperations;
+use keyraft_management::lists::RealmSummary;
 use keyraft_realm::admin_roles::{MASTER, Permission};
 use serde_json::{Value, json};
 
@@ -18,7 +18,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let own = &cx.principal.realm;
     let is_master = own.settings.name == MASTER;
     let pages = if is_master {
-        cx.core.admin().list_realms(&cx.actor).await?
+        cx.admin.list_realms().await?
     } else {
         // The caller can only administer their own realm, which is cached.
         cx.require(Permission::AnyAdmin)?;
@@ -35,16 +35,14 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
         return Ok(Reply::Json(first.into_iter().chain(pages.flatten()).map(show).collect()));
     }
     // The first page is read before the status is sent, so that an outage is a 503.
-    let first = full_representations(&cx.core, &cx.actor, &first).await?;
+    let first = full_representations(&cx.admin, &first).await?;
     if pages.len() == 0 {
         return Ok(Reply::Json(first.into()));
     }
-    let core = cx.core.clone();
-    let actor = cx.actor.clone();
+    let admin = cx.admin.clone();
     let rest = stream::iter(pages).then(move |page| {
-        let core = core.clone();
-        let actor = actor.clone();
-        async move { full_representations(&core, &actor, &page).await }
+        let admin = admin.clone();
+        async move { full_representations(&admin, &page).await }
     });
     let mut separator = "";
     let elements = stream::iter([Ok(first)]).chain(rest).map_ok(move |page| {
@@ -62,12 +60,11 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 
 /// The full representations of a page.
 async fn full_representations(
-    core: &Core,
-    actor: &Actor,
+    admin: &CheckedOperations,
     page: &[RealmSummary],
 ) -> Result<Vec<Value>, keyraft_core::Error> {
-    let may_view = |realm: &RealmSummary| actor.privileges().allows(&realm.id, Permission::ViewRealm);
-    let views = core.admin().list_realm_settings(actor, page).await?;
+    let may_view = |realm: &RealmSummary| admin.actor().privileges().allows(&realm.id, Permission::ViewRealm);
+    let views = admin.list_realm_settings(page).await?;
     let views: HashMap<_, _> = views.iter().map(|view| (&view.id, view)).collect();
     let show = |realm: &RealmSummary| {
         if may_view(realm) {

@@ -2,9 +2,9 @@
 
 use http::{StatusCode, header};
 use keyraft_core::identity::actor::{Actor, RequestInfo, registration::RegistrationToken};
-use keyraft_management::AdministrationExt as _;
+use keyraft_gateway::Gateway;
+use keyraft_management::CheckedOperations;
 use keyraft_oidc::{
-    Oidc,
     bearer::{self, BearerError},
     realm_request::RealmRequest,
 };
@@ -13,7 +13,8 @@ use crate::error::Error;
 
 /// The caller of a request.
 pub(super) struct Caller {
-    pub(super) actor: Actor,
+    /// The operations of the caller in the request's realm.
+    pub(super) admin: CheckedOperations,
     /// The registration access token that the caller presented. Responses repeat it unless it is replaced.
     pub(super) token: Option<String>,
 }
@@ -23,13 +24,16 @@ impl Caller {
     ///
     /// # Errors
     /// 401 for a token that is invalid or from another realm.
-    pub(super) async fn find(oidc: &Oidc, realm_request: &RealmRequest) -> Result<Self, Error> {
+    pub(super) async fn find(gateway: &Gateway, realm_request: &RealmRequest) -> Result<Self, Error> {
         let request = RequestInfo {
             ip: realm_request.ip(),
             issuer: Some(realm_request.issuer.clone()),
             resource_path: None,
         };
-        let caller = |actor: Actor, token: Option<String>| Self { actor: actor.with_request(request), token };
+        let caller = |actor: Actor, token: Option<String>| Self {
+            admin: gateway.operations(actor.with_request(request), realm_request.realm.clone()),
+            token,
+        };
         let realm = &realm_request.realm.settings;
         let line = realm_request.header(header::AUTHORIZATION).map_err(|_| undecodable())?;
         let parts = line.and_then(|line| line.split_once(' '));
@@ -37,13 +41,10 @@ impl Caller {
             return Ok(caller(Actor::registrant(&realm.id), None));
         };
         let presented = presented.trim();
-        let Some(token) = oidc
-            .core
-            .admin()
-            .read_registration_token(&realm_request.realm, &realm_request.issuer, presented)
-            .await?
+        let Some(token) =
+            gateway.read_registration_token(&realm_request.realm, &realm_request.issuer, presented).await?
         else {
-            return Ok(caller(administrator(oidc, realm_request).await?, None));
+            return Ok(caller(administrator(gateway, realm_request).await?, None));
         };
         let own = match &token {
             RegistrationToken::Own { .. } => Some(presented.to_owned()),
@@ -59,8 +60,8 @@ impl Caller {
 }
 
 /// The actor for an access token of this realm.
-async fn administrator(oidc: &Oidc, realm_request: &RealmRequest) -> Result<Actor, Error> {
-    let found = bearer::bearer(oidc, &realm_request.origin, &realm_request.headers).await;
+async fn administrator(gateway: &Gateway, realm_request: &RealmRequest) -> Result<Actor, Error> {
+    let found = bearer::bearer(gateway.oidc(), &realm_request.origin, &realm_request.headers).await;
     let found = found.map_err(|error| match error {
         BearerError::Failure(error) => error.into(),
         BearerError::Unauthorized | BearerError::ForeignOrigin => undecodable(),
@@ -69,12 +70,12 @@ async fn administrator(oidc: &Oidc, realm_request: &RealmRequest) -> Result<Acto
         return Err(undecodable());
     }
     // Keycloak requires the scope of nobody here, so the service accounts that register clients lack it.
-    if !found.is_for_admin_api(oidc) && found.user.user.service_account_client.is_none() {
+    if !found.is_for_admin_api(gateway.oidc()) && found.user.user.service_account_client.is_none() {
         return Err(invalid_token("The token lacks the client scope kc-admin-api"));
     }
-    found.require_administration_of(oidc, &found.realm).await?;
-    let principal = found.principal(oidc).await?;
-    Ok(oidc.core.administrator(&principal, &realm_request.realm).await?)
+    found.require_administration_of(gateway.oidc(), &found.realm).await?;
+    let principal = found.principal(gateway.oidc()).await?;
+    Ok(gateway.administrator(&principal, &realm_request.realm).await?)
 }
 
 fn undecodable() -> Error {

@@ -1,7 +1,7 @@
 //! The available and effective client roles of a user, group, client, client scope or role.
 
 use keyraft_core::RolesOf;
-use keyraft_management::{AdministrationExt as _, admin_protections::embedded};
+use keyraft_management::admin_protections::embedded;
 use keyraft_model::{ClientUuid, GroupId, Role, RoleId, ScopeId, UserId};
 use keyraft_realm::authz;
 use serde_json::{Value, json};
@@ -47,7 +47,7 @@ async fn load_mappings(cx: &Context) -> Result<RoleMappings, Error> {
     let id = cx.parameter("id");
     let (holder, direct) = match cx.parameter("kind") {
         "users" => {
-            let user = cx.core.user(&cx.realm, &UserId::from(id)).await?;
+            let user = cx.gateway.user(&cx.realm, &UserId::from(id)).await?;
             let user = user.ok_or_else(|| Error::not_found("User not found"))?;
             let effective = ids(authz::held_roles(&cx.realm, &user));
             return Ok(RoleMappings {
@@ -80,7 +80,7 @@ async fn load_mappings(cx: &Context) -> Result<RoleMappings, Error> {
 async fn rows(cx: &Context, holder: &Holder, mut roles: Vec<&Role>) -> Result<Vec<Value>, Error> {
     roles.retain(|role| embedded::shows_role(&cx.actor, &cx.realm, holder.list(), role));
     let clients: Vec<_> = roles.iter().filter_map(|role| role.client.clone()).collect();
-    let names = cx.core.client_ids(&cx.realm, clients).await?;
+    let names = cx.gateway.client_ids(&cx.realm, clients).await?;
     let mut rows: Vec<(&str, &Role)> = roles
         .into_iter()
         .filter_map(|role| Some((names.get(role.client.as_ref()?)?.as_str(), role)))
@@ -145,6 +145,6 @@ pub(crate) async fn delete(mut cx: Context) -> Result<Reply, Error> {
         let role = body::text(direct, "roleId").and_then(|id| cx.realm.roles.find(&RoleId::from(id)));
         roles.push(role.ok_or_else(|| Error::not_found("Could not find role"))?.id.clone());
     }
-    cx.core.admin().revoke_roles_by_id(&cx.actor, &cx.realm, mapped.holder.list(), &roles).await?;
+    cx.admin.revoke_roles_by_id(mapped.holder.list(), &roles).await?;
     Ok(Reply::NoContent)
 }

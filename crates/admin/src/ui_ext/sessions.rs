@@ -4,7 +4,7 @@ use std::{collections::HashSet, sync::Arc};
 
 use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::auth::migrated::public_sid;
-use keyraft_management::{AdministrationExt as _, session_lists::MAX_SEARCHED};
+use keyraft_management::session_lists::MAX_SEARCHED;
 use keyraft_model::ClientUuid;
 use serde_json::{Value, json};
 
@@ -18,7 +18,7 @@ pub(crate) async fn all(cx: Context) -> Result<Reply, Error> {
 /// `GET sessions/client`.
 pub(crate) async fn of_client(cx: Context) -> Result<Reply, Error> {
     let id = cx.query.filled("clientId").unwrap_or_default();
-    let client = cx.core.client_by_id(&cx.realm, &ClientUuid::from(id)).await?;
+    let client = cx.gateway.client_by_id(&cx.realm, &ClientUuid::from(id)).await?;
     let client = client.ok_or_else(|| Error::not_known("clientId", id, "the internal id of a client"))?;
     represent(&cx, Some(&client.client.id)).await
 }
@@ -37,9 +37,7 @@ async fn represent(cx: &Context, client: Option<&ClientUuid>) -> Result<Reply, E
     // Without a search, the list's own offset applies, and the skipped sessions need no rows.
     let mut rows = Vec::new();
     if search.is_empty() {
-        let admin = cx.core.admin();
-        for session in admin.list_realm_sessions(&cx.actor, &cx.realm, client, kinds, page.first, max).await?
-        {
+        for session in cx.admin.list_realm_sessions(client, kinds, page.first, max).await? {
             rows.extend(row(cx, &session, "", client).await?);
         }
         return Ok(Reply::Json(rows.into()));
@@ -67,16 +65,15 @@ async fn candidates(
     kind: SessionKind,
     search: &str,
 ) -> Result<Vec<Arc<UserSession>>, Error> {
-    let admin = cx.core.admin();
-    let mut found = admin.list_realm_sessions(&cx.actor, &cx.realm, client, &[kind], 0, MAX_SEARCHED).await?;
+    let mut found = cx.admin.list_realm_sessions(client, &[kind], 0, MAX_SEARCHED).await?;
     if found.len() < MAX_SEARCHED {
         return Ok(found);
     }
 
     // A session's id is case-sensitive.
     let typed = cx.query.filled("search").unwrap_or_default();
-    found.extend(admin.search_sessions(&cx.actor, &cx.realm, client, kind, typed).await?);
-    found.extend(admin.search_sessions_by_username(&cx.actor, &cx.realm, client, kind, search).await?);
+    found.extend(cx.admin.search_sessions(client, kind, typed).await?);
+    found.extend(cx.admin.search_sessions_by_username(client, kind, search).await?);
     let mut seen = HashSet::new();
     found.retain(|session| seen.insert(session.sid.clone()));
     Ok(found)
@@ -89,7 +86,7 @@ async fn row(
     search: &str,
     client: Option<&ClientUuid>,
 ) -> Result<Option<Value>, Error> {
-    let Some(user) = cx.core.user(&cx.realm, &session.user).await? else { return Ok(None) };
+    let Some(user) = cx.gateway.user(&cx.realm, &session.user).await? else { return Ok(None) };
     let name = &user.user.username;
     let fits = [name.as_str(), &session.ip_address, public_sid(session).as_str()]
         .iter()
@@ -99,7 +96,7 @@ async fn row(
     }
     let clients = session.clients.keys().filter(|id| client.is_none_or(|client| client == *id));
     let clients = clients.filter(|id| cx.actor.sees_sessions_at(&cx.realm, id));
-    let clients = cx.core.client_ids(&cx.realm, clients.cloned().collect::<Vec<_>>()).await?;
+    let clients = cx.gateway.client_ids(&cx.realm, clients.cloned().collect::<Vec<_>>()).await?;
     let clients: serde_json::Map<String, Value> =
         clients.into_iter().map(|(id, name)| (id.to_string(), json!(name))).collect();
     Ok(Some(json!({

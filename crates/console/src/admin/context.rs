@@ -4,12 +4,13 @@ use std::{ops::Deref, sync::Arc};
 
 use http::HeaderMap;
 use keyraft_core::{
-    ClientView, Core, Error, RealmView, UserRecord,
+    ClientView, Error, RealmView, UserRecord,
     directory::ReadPurpose,
     identity::actor::{Actor, AdminResource, RequestInfo},
 };
+use keyraft_gateway::Gateway;
+use keyraft_management::CheckedOperations;
 use keyraft_model::{ClientUuid, EntityKind, UnixMs, UserId};
-use keyraft_oidc::Oidc;
 use keyraft_realm::admin_roles::{Permission, Principal};
 use keyraft_web::{Fields, RequestId, RequestOrigin, extract::query_value};
 
@@ -38,8 +39,10 @@ pub(super) struct Context(pub(super) Arc<Request>);
 
 /// See [`Context`].
 pub(super) struct Request {
-    pub(super) core: Core,
-    pub(super) oidc: Oidc,
+    /// The server, for reads.
+    pub(super) gateway: Gateway,
+    /// The operations of `actor` in `realm`.
+    pub(super) admin: CheckedOperations,
     /// The administrator's console session.
     pub(super) session: Session,
     /// The administered realm.
@@ -71,7 +74,7 @@ impl Deref for Context {
 
 /// Returns the actor for an administrator in a realm.
 pub(super) async fn actor(
-    core: &Core,
+    gateway: &Gateway,
     origin: &RequestOrigin,
     principal: &Principal,
     realm: &RealmView,
@@ -79,7 +82,7 @@ pub(super) async fn actor(
     let ip = origin.client_ip.to_string();
     let issuer = Some(origin.issuer(&realm.settings));
     let request = RequestInfo { ip, issuer, ..RequestInfo::default() };
-    Ok(core.administrator(principal, realm).await?.with_request(request))
+    Ok(gateway.administrator(principal, realm).await?.with_request(request))
 }
 
 impl Context {
@@ -140,22 +143,31 @@ impl Context {
 
     /// Returns the administrator's actor in another realm.
     pub(super) async fn actor_in(&self, realm: &RealmView) -> Result<Actor, Error> {
-        actor(&self.core, &self.origin, self.principal(), realm).await
+        actor(&self.gateway, &self.origin, self.principal(), realm).await
     }
 
-    /// Like [`Self::actor_in`], for a realm that this request created. Its admin roles are newer than the session's view.
-    pub(super) async fn actor_in_new(&self, realm: &RealmView) -> Result<Actor, Error> {
+    /// Returns the administrator's operations in another realm.
+    pub(super) async fn admin_in(&self, realm: &Arc<RealmView>) -> Result<CheckedOperations, Error> {
+        Ok(self.gateway.operations(self.actor_in(realm).await?, Arc::clone(realm)))
+    }
+
+    /// Like [`Self::admin_in`], for a realm that this request created. Its admin roles are newer than the session's view.
+    pub(super) async fn admin_in_new(&self, realm: &Arc<RealmView>) -> Result<CheckedOperations, Error> {
         let old = self.principal();
-        let home = self.core.realm_by_id(&old.realm.id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+        let home =
+            self.gateway.realm_by_id(&old.realm.id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
         let user =
-            self.core.user(&home, &old.user.user.id).await?.ok_or(Error::NotFound(EntityKind::User))?;
-        actor(&self.core, &self.origin, &Principal { realm: home, user, ..old.clone() }, realm).await
+            self.gateway.user(&home, &old.user.user.id).await?.ok_or(Error::NotFound(EntityKind::User))?;
+
+        let principal = Principal { realm: home, user, ..old.clone() };
+        let actor = actor(&self.gateway, &self.origin, &principal, realm).await?;
+        Ok(self.gateway.operations(actor, Arc::clone(realm)))
     }
 
     /// Returns the user in the path parameter `user-id`.
     pub(super) async fn user(&self) -> Result<Arc<UserRecord>, Error> {
         let id = UserId::from(self.parameter("user-id"));
-        self.core
+        self.gateway
             .current_user(&self.realm, &id, ReadPurpose::Administration)
             .await?
             .ok_or(Error::NotFound(EntityKind::User))
@@ -164,7 +176,7 @@ impl Context {
     /// Returns the client in the path parameter `client-uuid`, with its secrets.
     pub(super) async fn client(&self) -> Result<Arc<ClientView>, Error> {
         let id = ClientUuid::from(self.parameter("client-uuid"));
-        self.core.client_by_id(&self.realm, &id).await?.ok_or(Error::NotFound(EntityKind::Client))
+        self.gateway.client_by_id(&self.realm, &id).await?.ok_or(Error::NotFound(EntityKind::Client))
     }
 
     /// Returns the URL of a path below the realm, without the host.

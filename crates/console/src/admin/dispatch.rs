@@ -14,9 +14,9 @@ use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, PermissionTarget},
 };
-use keyraft_management::AdministrationExt as _;
+use keyraft_gateway::Gateway;
 use keyraft_model::{DurationMs, EntityKind};
-use keyraft_oidc::{Oidc, realm_request::RealmRequest};
+use keyraft_oidc::realm_request::RealmRequest;
 use keyraft_realm::admin_roles::Permission;
 use keyraft_web::{
     CookieJar, Query, RequestId,
@@ -55,18 +55,18 @@ pub(super) fn is_htmx(headers: &HeaderMap) -> bool {
 
 /// Handles a request for a page.
 pub(super) async fn serve(
-    State(oidc): State<Oidc>,
+    State(gateway): State<Gateway>,
     req: RealmRequest,
     query: Query,
     request: Request,
 ) -> Response {
     let mut cookies = CookieJar::for_console(&req.headers, &req.origin, &req.realm.settings);
-    let response = dispatch(oidc, &req, query, request, &mut cookies).await;
+    let response = dispatch(gateway, &req, query, request, &mut cookies).await;
     (cookies, response.unwrap_or_else(|error| layout::failure(&req, &error))).into_response()
 }
 
 async fn dispatch(
-    oidc: Oidc,
+    gateway: Gateway,
     req: &RealmRequest,
     Query(query): Query,
     request: Request,
@@ -77,17 +77,17 @@ async fn dispatch(
     }
     let is_post = request.method() == Method::POST;
     let uri = request.uri().clone();
-    let Some(session) = Session::find(&oidc, &req.realm, cookies, !is_htmx(&req.headers)).await? else {
+    let Some(session) = Session::find(&gateway, &req.realm, cookies, !is_htmx(&req.headers)).await? else {
         return Ok(unauthenticated(req, &uri, is_post));
     };
     let (name, path) = below_console(&uri).split_once('/').unwrap_or((below_console(&uri), "home"));
     let path = Some(path.trim_end_matches('/')).filter(|path| !path.is_empty()).unwrap_or("home");
-    let (realm, actor) = administered(&oidc, req, &session, &decoded(name)).await?;
+    let (realm, actor) = administered(&gateway, req, &session, &decoded(name)).await?;
     let segments: Vec<_> = path.split('/').map(decoded).collect();
     let route = route::find(&segments).ok_or(Error::NotFound(EntityKind::Page))?;
     let parameters = route.parameters(&segments);
     let subject = match access::target(route, &parameters) {
-        PermissionTarget::User(id) if actor.has_grants() => oidc.core.user(&realm, &id).await?,
+        PermissionTarget::User(id) if actor.has_grants() => gateway.user(&realm, &id).await?,
         _ => None,
     };
     let access =
@@ -97,8 +97,8 @@ async fn dispatch(
     let posted =
         if is_post && is_allowed { Some(read_body(req, &session, route, request).await?) } else { None };
     let cx = Context(Arc::new(context::Request {
-        core: oidc.core.clone(),
-        oidc,
+        admin: gateway.operations(actor.clone(), Arc::clone(&realm)),
+        gateway,
         session,
         realm,
         actor,
@@ -159,14 +159,14 @@ fn navigate(headers: &HeaderMap, url: &str) -> Response {
 ///
 /// A user of `master` who administers only other realms may open the pages of `master` that require no permission.
 async fn administered(
-    oidc: &Oidc,
+    gateway: &Gateway,
     req: &RealmRequest,
     session: &Session,
     name: &str,
 ) -> Result<(Arc<RealmView>, Actor), Error> {
-    let realm = oidc.core.realm(name).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
-    let realm = oidc.core.admin().with_admin_permissions_client(realm).await;
-    let actor = context::actor(&oidc.core, &req.origin, &session.principal, &realm).await?;
+    let realm = gateway.realm(name).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+    let realm = gateway.with_admin_permissions_client(realm).await;
+    let actor = context::actor(gateway, &req.origin, &session.principal, &realm).await?;
     let is_admin_elsewhere =
         || actor.may_create_realms() || actor.privileges().allows_anywhere(Permission::AnyAdmin);
     if actor.has(Permission::AnyAdmin) || realm.id == req.realm.id && is_admin_elsewhere() {
@@ -192,7 +192,7 @@ async fn read_body(
 }
 
 fn respond(cx: &Context, reply: Result<Reply, Error>, cookies: &mut CookieJar) -> Response {
-    let sealer = Sealer::new(&cx.core, &cx.principal().realm);
+    let sealer = Sealer::new(&cx.gateway, &cx.principal().realm);
     match reply.unwrap_or_else(|error| layout::error_page(cx, &error).into()) {
         Reply::Page(page) => {
             let message = sealer.get::<String>(cookies, MESSAGE, "").filter(|_| !is_htmx(&cx.headers));

@@ -10,10 +10,7 @@ use std::{cmp::Reverse, collections::HashSet};
 
 use askama::Template;
 use keyraft_core::services::events::storage::RETENTION_DAYS;
-use keyraft_management::{
-    AdministrationExt as _,
-    revisions::{FieldChange, ResourceEvents},
-};
+use keyraft_management::revisions::{FieldChange, ResourceEvents};
 use keyraft_model::UnixMs;
 
 use self::entry::{Authors, Entry};
@@ -72,11 +69,10 @@ pub(super) async fn show(
     let cursor = cx.query.get("before").and_then(|before| before.parse().ok()).map(UnixMs);
     let before = cursor.unwrap_or(UnixMs(i64::MAX));
     let size = usize::from(PAGE_SIZE);
-    let revisions =
-        cx.core.admin().list_revisions(&cx.actor, &cx.realm, object, before, PAGE_SIZE + 1).await?;
+    let revisions = cx.admin.list_revisions(object, before, PAGE_SIZE + 1).await?;
     let ResourceEvents { mut events, searched_to } =
         if cx.has(Permission::ViewEvents) && !resources.is_empty() {
-            cx.core.admin().list_resource_events(&cx.actor, &cx.realm, resources, before, size + 1).await?
+            cx.admin.list_resource_events(resources, before, size + 1).await?
         } else {
             ResourceEvents::default()
         };
@@ -133,8 +129,7 @@ fn scope(cx: &Context) -> Text {
 pub(super) async fn latest(cx: &Context, limit: usize) -> Result<Timeline, Error> {
     let mut revisions = Vec::new();
     if cx.has(Permission::AnyAdmin) {
-        revisions =
-            cx.core.admin().list_revisions(&cx.actor, &cx.realm, "", UnixMs(i64::MAX), LATEST_AMONG).await?;
+        revisions = cx.admin.list_revisions("", UnixMs(i64::MAX), LATEST_AMONG).await?;
     }
     revisions.retain(|revision| paths::may_open(cx, &revision.form));
     let mut entries = Vec::new();

@@ -71,9 +71,12 @@ fn areas(cx: &Context) -> [(&'static str, Vec<Area>); 5] {
     let people = vec![
         Area::of(link("Users", "users"))
             .with(link("Help desk", "help-desk"), false)
-            .with(link("Permissions", "permissions").only_if(cx.core.admin_permissions_enabled(realm)), true)
             .with(
-                link("Workflows", "workflows").only_if(cx.core.features().workflows),
+                link("Permissions", "permissions").only_if(cx.gateway.admin_permissions_enabled(realm)),
+                true,
+            )
+            .with(
+                link("Workflows", "workflows").only_if(cx.gateway.features().workflows),
                 !realm.workflows.is_empty(),
             ),
         Area::of(link("Groups", "groups")),

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use axum::{Json, response::IntoResponse as _};
 use http::header;
 use keyraft_core::identity::actor::AdminResource;
-use keyraft_management::{AdministrationExt as _, clients::ClientSearch, users::UserQuery};
+use keyraft_management::{clients::ClientSearch, users::UserQuery};
 use keyraft_model::{EntityKind, EventType, HookKind, Role, setting::ReferenceTarget, text};
 use keyraft_realm::webhooks;
 use keyraft_web::page::NO_STORE;
@@ -199,14 +199,14 @@ async fn users(cx: &Context, search: &str) -> Result<Vec<String>, Error> {
     let word =
         search.split(|c: char| c.is_whitespace() || matches!(c, '*' | '"')).find(|word| !word.is_empty());
     let query = UserQuery { search: word.map(str::to_owned), ..UserQuery::default() };
-    let found = cx.core.admin().list_users(&cx.actor, &cx.realm, &query, 0, Some(CANDIDATES.into())).await?;
+    let found = cx.admin.list_users(&query, 0, Some(CANDIDATES.into())).await?;
     Ok(found.into_iter().map(|user| user.username).collect())
 }
 
 async fn clients(cx: &Context, search: &str) -> Result<Vec<keyraft_model::Client>, Error> {
     let search = ClientSearch::Containing(search);
     let max = Some(CANDIDATES.into());
-    match cx.core.admin().search_clients(&cx.actor, &cx.realm, search, 0, max).await {
+    match cx.admin.search_clients(search, 0, max).await {
         Err(Error::Denied(_)) => Ok(Vec::new()),
         found => Ok(found?.into_iter().map(|visible| visible.client).collect()),
     }
@@ -243,7 +243,7 @@ async fn roles(
     found.sort_by_cached_key(|role| (rank(&role.name, &lower), role.client.is_some(), &role.name));
     found.truncate(CANDIDATES.into());
     let ids: Vec<_> = found.iter().filter_map(|role| role.client.clone()).collect();
-    let client_ids = cx.core.client_ids(&cx.realm, ids).await?;
+    let client_ids = cx.gateway.client_ids(&cx.realm, ids).await?;
     let name = |role: &Role| match &role.client {
         Some(client) => Some(format!("{}{separator}{}", client_ids.get(client)?, role.name)),
         None => Some(role.name.clone()),

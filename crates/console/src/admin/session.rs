@@ -6,13 +6,15 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::InternalSid;
-use keyraft_core::{Core, Error, RealmView, auth::admission::AdmissionPath};
+use keyraft_core::{Error, RealmView, auth::admission::AdmissionPath};
+use keyraft_crypto::seal::{KeyPurpose, PurposeKeys};
+use keyraft_gateway::Gateway;
 pub(super) use keyraft_management::console_lockout::CONSOLE_CLIENT as CLIENT;
 use keyraft_model::{
     DurationMs, HasSettings as _, UnixMs,
     realm_attribute::{CONSOLE_FRESH_SIGN_IN, SHORTEST_FRESH_SIGN_IN},
 };
-use keyraft_oidc::{Oidc, local_client};
+use keyraft_oidc::local_client;
 use keyraft_realm::admin_roles::Principal;
 use keyraft_web::{
     CookieJar,
@@ -59,22 +61,28 @@ pub(super) struct Session {
 impl Session {
     /// Returns the browser's session in `home`, if it is still valid. `is_activity` postpones its idle timeout.
     pub(super) async fn find(
-        oidc: &Oidc,
+        gateway: &Gateway,
         home: &Arc<RealmView>,
         cookies: &CookieJar,
         is_activity: bool,
     ) -> Result<Option<Self>, Error> {
-        let Some(ticket) = Sealer::new(&oidc.core, home).get::<Ticket>(cookies, SESSION, "") else {
+        let Some(ticket) = Sealer::new(gateway, home).get::<Ticket>(cookies, SESSION, "") else {
             return Ok(None);
         };
-        let Ok(active) =
-            local_client::find(oidc, AdmissionPath::AdminConsole, home, CLIENT, &ticket.sid, ticket.issued)
-                .await?
+        let Ok(active) = local_client::find(
+            gateway.oidc(),
+            AdmissionPath::AdminConsole,
+            home,
+            CLIENT,
+            &ticket.sid,
+            ticket.issued,
+        )
+        .await?
         else {
             return Ok(None);
         };
         if is_activity {
-            oidc.core.sessions.touch(home, &active.session, Some(&active.client.client), active.now).await?;
+            gateway.touch_session(home, &active.session, &active.client.client, active.now).await?;
         }
         let principal = Principal {
             realm: Arc::clone(home),
@@ -114,11 +122,11 @@ impl Session {
 }
 
 /// Encrypts and decrypts the console's cookies for one realm.
-pub(super) struct Sealer(keyraft_crypto::seal::DataKeys);
+pub(super) struct Sealer(PurposeKeys);
 
 impl Sealer {
-    pub(super) fn new(core: &Core, home: &RealmView) -> Self {
-        Self(core.keys.derive("admin console", home.id.as_str()))
+    pub(super) fn new(gateway: &Gateway, home: &RealmView) -> Self {
+        Self(gateway.keys().derive(KeyPurpose::AdminConsole, home.id.as_str()))
     }
 
     /// Reads a cookie; `None` if it is absent or was not sealed under this name.
@@ -128,8 +136,7 @@ impl Sealer {
         cookie: Cookie,
         part: &str,
     ) -> Option<T> {
-        let opened = self.0.open(label(cookie, part).as_bytes(), cookies.get_part(cookie, part)?).ok()?;
-        serde_json::from_slice(&opened).ok()
+        self.0.open(label(cookie, part).as_bytes(), cookies.get_part(cookie, part)?).ok()
     }
 
     /// Sets a cookie.
@@ -141,13 +148,8 @@ impl Sealer {
         value: &impl Serialize,
         lifetime: CookieLifetime,
     ) {
-        let plain = serde_json::json!(value).to_string();
-        cookies.set_part(
-            cookie,
-            part,
-            &self.0.seal(label(cookie, part).as_bytes(), plain.as_bytes()),
-            lifetime,
-        );
+        let sealed = self.0.seal(label(cookie, part).as_bytes(), value);
+        cookies.set_part(cookie, part, &sealed, lifetime);
     }
 }
 

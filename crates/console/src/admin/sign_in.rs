@@ -11,9 +11,9 @@ use axum::{
 use http::StatusCode;
 use keyraft_core::{Error, auth::admission};
 use keyraft_crypto::{digest, random};
+use keyraft_gateway::Gateway;
 use keyraft_model::DurationMs;
 use keyraft_oidc::{
-    Oidc,
     local_client::{self, CodeRedemption},
     realm_request::RealmRequest,
 };
@@ -68,7 +68,11 @@ pub(super) async fn to_master(origin: RequestOrigin) -> Response {
 }
 
 /// `GET /admin/{realm}/console/sign-in`: redirects to the authorization endpoint.
-pub(super) async fn start(State(oidc): State<Oidc>, req: RealmRequest, Query(query): Query) -> Response {
+pub(super) async fn start(
+    State(gateway): State<Gateway>,
+    req: RealmRequest,
+    Query(query): Query,
+) -> Response {
     let mut cookies = CookieJar::for_console(&req.headers, &req.origin, &req.realm.settings);
     for oldest in cookies.parts(PENDING).iter().rev().skip(MAX_PENDING - 1) {
         cookies.clear_part(PENDING, oldest);
@@ -83,7 +87,7 @@ pub(super) async fn start(State(oidc): State<Oidc>, req: RealmRequest, Query(que
     let next = [next, without_query].into_iter().find(is_path).unwrap_or_default().to_owned();
     let state = random::alphanumeric(22);
     let pending = Pending { verifier: random::base64url(32), next };
-    Sealer::new(&oidc.core, &req.realm).set(
+    Sealer::new(&gateway, &req.realm).set(
         &mut cookies,
         PENDING,
         &state,
@@ -105,33 +109,37 @@ pub(super) async fn start(State(oidc): State<Oidc>, req: RealmRequest, Query(que
 }
 
 /// `GET /admin/{realm}/console/`: completes a sign-in, or redirects to the first page.
-pub(super) async fn enter(State(oidc): State<Oidc>, req: RealmRequest, Query(query): Query) -> Response {
+pub(super) async fn enter(
+    State(gateway): State<Gateway>,
+    req: RealmRequest,
+    Query(query): Query,
+) -> Response {
     let mut cookies = CookieJar::for_console(&req.headers, &req.origin, &req.realm.settings);
     let result = match query.filled("state") {
-        Some(state) => finish(&oidc, &req, state, &query, &mut cookies).await,
-        None => first_page(&oidc, &req, &cookies).await,
+        Some(state) => finish(&gateway, &req, state, &query, &mut cookies).await,
+        None => first_page(&gateway, &req, &cookies).await,
     };
     (cookies, result.unwrap_or_else(|error| layout::failure(&req, &error))).into_response()
 }
 
-async fn first_page(oidc: &Oidc, req: &RealmRequest, cookies: &CookieJar) -> Result<Response, Error> {
-    let Some(session) = Session::find(oidc, &req.realm, cookies, true).await? else {
+async fn first_page(gateway: &Gateway, req: &RealmRequest, cookies: &CookieJar) -> Result<Response, Error> {
+    let Some(session) = Session::find(gateway, &req.realm, cookies, true).await? else {
         return Ok(page::redirect(StatusCode::FOUND, &start_url(req, "")));
     };
-    let actor = context::actor(&oidc.core, &req.origin, &session.principal, &req.realm).await?;
+    let actor = context::actor(gateway, &req.origin, &session.principal, &req.realm).await?;
     let first = if actor.has(Permission::AnyAdmin) { "home" } else { "realms" };
     Ok(page::redirect(StatusCode::FOUND, &(console_url(req) + &path!("{}/{}", req.realm.name, first))))
 }
 
 /// Redeems the authorization code and sets the session cookie.
 async fn finish(
-    oidc: &Oidc,
+    gateway: &Gateway,
     req: &RealmRequest,
     state: &str,
     query: &Fields,
     cookies: &mut CookieJar,
 ) -> Result<Response, Error> {
-    let sealer = Sealer::new(&oidc.core, &req.realm);
+    let sealer = Sealer::new(gateway, &req.realm);
     let Some(pending) = sealer.get::<Pending>(cookies, PENDING, state) else {
         let message = "This sign-in has expired, or it began in another browser. The console needs cookies.";
         return Ok(layout::signed_out(req, StatusCode::BAD_REQUEST, message));
@@ -144,7 +152,7 @@ async fn finish(
     let redirect_uri = console_url(req);
     let redemption =
         CodeRedemption { client_id: CLIENT, code, redirect_uri: &redirect_uri, verifier: &pending.verifier };
-    let sid = match local_client::redeem_for_session(oidc, req, redemption).await? {
+    let sid = match local_client::redeem_for_session(gateway.oidc(), req, redemption).await? {
         Ok(sid) => sid,
         Err(cause) => {
             return Ok(layout::signed_out(
@@ -154,10 +162,16 @@ async fn finish(
             ));
         }
     };
-    let issued = oidc.core.now().await?;
-    let Ok(active) =
-        local_client::find(oidc, admission::AdmissionPath::AdminConsole, &req.realm, CLIENT, &sid, issued)
-            .await?
+    let issued = gateway.now().await?;
+    let Ok(active) = local_client::find(
+        gateway.oidc(),
+        admission::AdmissionPath::AdminConsole,
+        &req.realm,
+        CLIENT,
+        &sid,
+        issued,
+    )
+    .await?
     else {
         return Ok(layout::signed_out(req, StatusCode::FORBIDDEN, "The session has ended."));
     };

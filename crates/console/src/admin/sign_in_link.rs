@@ -16,7 +16,8 @@ use keyraft_core::{
     auth::sign_in_link::{LinkRefusal, NAME},
 };
 use keyraft_crypto::random;
-use keyraft_oidc::{Oidc, local_client, realm_request::RealmRequest};
+use keyraft_gateway::Gateway;
+use keyraft_oidc::{local_client, realm_request::RealmRequest};
 use keyraft_web::{CookieJar, Query, cookies::CookieLifetime, csrf, page};
 
 use super::{
@@ -41,7 +42,7 @@ struct ButtonForm {
 
 /// `GET` and `POST /admin/{realm}/console/sign-in-link`: asks for a confirmation, and then spends the link.
 pub(super) async fn sign_in(
-    State(oidc): State<Oidc>,
+    State(gateway): State<Gateway>,
     req: RealmRequest,
     method: Method,
     Query(query): Query,
@@ -51,19 +52,24 @@ pub(super) async fn sign_in(
     let response = async {
         check_request(&req, &method)?;
         let console =
-            oidc.core.client(&req.realm, CLIENT).await?.ok_or(Error::Denied("this realm has no console"))?;
+            gateway.client(&req.realm, CLIENT).await?.ok_or(Error::Denied("this realm has no console"))?;
         if method == Method::POST {
-            spend(&oidc, &req, &console, key, &mut cookies).await
+            spend(&gateway, &req, &console, key, &mut cookies).await
         } else {
-            ask(&oidc, &req, &console, key).await
+            ask(&gateway, &req, &console, key).await
         }
     };
     let response = response.await.unwrap_or_else(|error| layout::failure(&req, &error));
     (cookies, response).into_response()
 }
 
-async fn ask(oidc: &Oidc, req: &RealmRequest, console: &ClientView, key: &str) -> Result<Response, Error> {
-    let user = match oidc.core.check_sign_in_link(&req.realm, console, key).await? {
+async fn ask(
+    gateway: &Gateway,
+    req: &RealmRequest,
+    console: &ClientView,
+    key: &str,
+) -> Result<Response, Error> {
+    let user = match gateway.check_sign_in_link(&req.realm, console, key).await? {
         Ok((_, user)) => user,
         Err(refusal) => return Ok(refused(req, &refusal)),
     };
@@ -76,29 +82,29 @@ async fn ask(oidc: &Oidc, req: &RealmRequest, console: &ClientView, key: &str) -
 }
 
 async fn spend(
-    oidc: &Oidc,
+    gateway: &Gateway,
     req: &RealmRequest,
     console: &Arc<ClientView>,
     key: &str,
     cookies: &mut CookieJar,
 ) -> Result<Response, Error> {
-    let (session, issued) = match oidc.core.use_sign_in_link(&req.realm, console, key, req.ip()).await? {
+    let (session, issued) = match gateway.use_sign_in_link(&req.realm, console, key, req.ip()).await? {
         Ok(started) => started,
         Err(refusal) => return Ok(refused(req, &refusal)),
     };
     let authenticated = local_client::authenticated(&session);
     let ticket =
         Ticket { sid: session.sid, issued, authenticated, csrf: random::base64url(32), is_of_link: true };
-    Sealer::new(&oidc.core, &req.realm).set(cookies, SESSION, "", &ticket, CookieLifetime::Browser);
+    Sealer::new(gateway, &req.realm).set(cookies, SESSION, "", &ticket, CookieLifetime::Browser);
     Ok(page::redirect(StatusCode::SEE_OTHER, &home_url(req)))
 }
 
 /// `GET` and `POST /admin/{realm}/console/sign-in-link-logout`. The logout endpoint cannot find such a session.
-pub(super) async fn sign_out(State(oidc): State<Oidc>, req: RealmRequest, method: Method) -> Response {
+pub(super) async fn sign_out(State(gateway): State<Gateway>, req: RealmRequest, method: Method) -> Response {
     let mut cookies = CookieJar::for_console(&req.headers, &req.origin, &req.realm.settings);
     let response = async {
         check_request(&req, &method)?;
-        match Session::find(&oidc, &req.realm, &cookies, false).await? {
+        match Session::find(&gateway, &req.realm, &cookies, false).await? {
             Some(session) if !session.ticket.is_of_link => Ok(page::redirect(
                 StatusCode::SEE_OTHER,
                 &layout::sign_out_url(&req.origin, &req.realm.settings),
@@ -111,7 +117,7 @@ pub(super) async fn sign_out(State(oidc): State<Oidc>, req: RealmRequest, method
             }
             found => {
                 if let Some(session) = found {
-                    oidc.core.end_link_session(&session.ticket.sid).await?;
+                    gateway.end_link_session(&session.ticket.sid).await?;
                     cookies.clear(SESSION);
                 }
                 Ok::<_, Error>(layout::signed_out(&req, StatusCode::OK, "You are signed out."))

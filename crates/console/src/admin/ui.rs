@@ -17,7 +17,7 @@ pub(super) use link::Link;
 pub(super) use lists::{Filters, Pager, Paging};
 pub(super) use page::Page;
 pub(super) use table::{Column, Row, Table};
-pub(crate) use text::number;
+pub(super) use text::number;
 pub(super) use text::{State, Text, count};
 
 /// A part of a page: any askama template.

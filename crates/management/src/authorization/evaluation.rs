@@ -20,6 +20,7 @@ use keyraft_core::{
     identity::actor::{Actor, AdminResource},
     services::scripts,
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     ClientUuid, JsonObject, MultiAttributes, ResourceId, UserId,
     authorization::{Policy, Rule, Scope},
@@ -240,6 +241,7 @@ fn explain(context: EvaluationContext<'_>, entries: &[ResourceInput]) -> Result<
     Ok(results)
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Returns the user and client that a trial evaluation asks about.
     ///

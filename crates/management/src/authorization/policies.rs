@@ -14,6 +14,7 @@ use keyraft_core::{
         fine_grained::schema::{self, ResolvedTargets},
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Conflict, EntityKind, OperationType, PolicyId,
     ResourceType::AuthorizationPolicy,
@@ -156,6 +157,7 @@ fn put(
     Ok(echo(edit, realm, names, input, edit.policy(&id).ok_or(MISSING)?))
 }
 
+#[checked_operations]
 impl Administration<'_> {
     async fn show_policies(
         &self,

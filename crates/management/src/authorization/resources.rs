@@ -10,6 +10,7 @@ use keyraft_core::{
     },
     identity::actor::Actor,
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     EntityKind, OperationType, ResourceId,
     ResourceType::AuthorizationResource,
@@ -55,6 +56,7 @@ fn relations(set: &PolicySet, resource: &Resource) -> ResourceRelations {
     ResourceRelations { scopes: scopes.into_values().collect(), permissions: summaries(permissions) }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     async fn show_resources(
         &self,

@@ -7,6 +7,7 @@ use keyraft_core::{
     },
     identity::actor::Actor,
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{AuthzScopeId, EntityKind, OperationType, ResourceType::AuthorizationScope};
 
 use super::{audit, policies::summaries};
@@ -23,6 +24,7 @@ pub struct ScopeRelations {
     pub permissions: Vec<PolicyInput>,
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Returns a page of scopes.
     ///

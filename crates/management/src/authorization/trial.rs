@@ -6,6 +6,7 @@ use keyraft_core::{
     ClientView, Error, RealmView, UserRecord, authorization::requester::RequesterOrigin,
     identity::actor::Actor,
 };
+use keyraft_macros::checked_operations;
 use serde_json::{Value, json};
 
 use super::{EvaluationInput, TrialEvaluation, evaluation::TrialRequester};
@@ -22,6 +23,7 @@ pub struct TrialToken<'a> {
     pub ip: IpAddr,
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Returns what the resource server of `client` would grant the token's holder with the input's roles.
     pub async fn evaluate_authorization(

@@ -14,6 +14,7 @@ use keyraft_core::{
     services::jobs::Job,
 };
 use keyraft_crypto::random;
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Client, ClientUuid, Conflict, DurationMs, EntityKind, OperationType, ResourceType, Role, RoleId, UnixMs,
     user::UserGrant,
@@ -65,6 +66,7 @@ fn require_every_permission(actor: &Actor, realm: &RealmView) -> Result<(), Erro
     }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Reads everything that the deletion of a client removes, except for sessions, consents and permission tickets.
     pub(super) async fn copy_of(&self, realm: &RealmView, view: &ClientView) -> Result<DeletedClient, Error> {

@@ -17,6 +17,7 @@ use keyraft_crypto::{
     keys::RsaBits,
     keystore::{Keystore, OwnKey},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{Client, EntityKind, OperationType, client_attribute};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -111,6 +112,7 @@ struct KeyPair<'a> {
     passwords: (Secret, Secret),
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// The keys that a client stores under `prefix`.
     pub async fn client_keys(

@@ -1,6 +1,7 @@
 //! Registers and removes the cluster nodes of a client.
 
 use keyraft_core::{Error, Field, RealmView, identity::actor::Actor};
+use keyraft_macros::checked_operations;
 use keyraft_model::{Client, EntityKind, OperationType, ResourceType};
 use keyraft_realm::representation::merge::{fits, invalid};
 
@@ -9,6 +10,7 @@ use crate::Administration;
 /// The characters that a host must not contain, because it becomes a path segment.
 const RESERVED: &str = ":/?#@!$&()*+,;=[]\\";
 
+#[checked_operations]
 impl Administration<'_> {
     /// Registers a cluster node of a client.
     ///

@@ -1,6 +1,7 @@
 //! Applies a JSON Merge Patch to a client.
 
 use keyraft_core::{ClientView, Error, RealmView, identity::actor::Actor};
+use keyraft_macros::checked_operations;
 use keyraft_model::{Client, JsonObject, OperationType, UnixMs};
 use keyraft_realm::{
     client_policies::ClientUpdater,
@@ -35,6 +36,7 @@ pub struct ClientPatch(pub JsonObject);
 
 keyraft_model::redacted_debug!(ClientPatch);
 
+#[checked_operations]
 impl Administration<'_> {
     /// Applies a JSON Merge Patch (RFC 7396) to a client as stored when the transaction runs.
     ///

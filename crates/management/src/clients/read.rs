@@ -9,6 +9,7 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Client, HasSettings as _, JsonObject, UserId, realm_attribute::SERVICE_ACCOUNT_USER_ID, secrets::mask,
 };
@@ -42,6 +43,7 @@ pub enum ClientSearch<'a> {
     Containing(&'a str),
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// A page of the clients that the caller may view, by `clientId`.
     pub async fn search_clients(

@@ -5,6 +5,7 @@ use keyraft_core::{
     identity::{actor::Actor, audit::Audit, new_client::SECRET_LENGTH},
 };
 use keyraft_crypto::random;
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Client, OperationType, UnixMs,
     client_attribute::{
@@ -129,6 +130,7 @@ fn replace(client: &mut Client, secret: String, grace: i64, now: UnixMs) {
     }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Generates a new client secret and returns it.
     ///

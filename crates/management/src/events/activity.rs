@@ -6,9 +6,10 @@ use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, AdminResource},
 };
-use keyraft_model::{EventType, UnixMs};
+use keyraft_macros::checked_operations;
+use keyraft_model::UnixMs;
 use keyraft_realm::admin_roles::Permission;
-use keyraft_store::events::{self, HourlyCount};
+use keyraft_store::events::{self, EventGroup, HourlyCount};
 
 use crate::Administration;
 
@@ -48,16 +49,16 @@ impl SignInActivity {
             clients: BTreeMap::new(),
             is_complete: counts.iter().map(|counted| counted.count).sum::<i64>() < MAX_COUNTED,
         };
-        for HourlyCount { hour, kind, client_id, count } in counts {
+        for HourlyCount { hour, group, count } in counts {
             // An event that was recorded during the query belongs to the last hour.
             let Some(hour) = activity.hours.iter_mut().rfind(|own| own.start <= hour) else { continue };
-            match EventType::from_name(&kind) {
-                Some(EventType::Login) => {
+            match group {
+                EventGroup::SignIns { client_id } => {
                     hour.succeeded += count;
                     *activity.clients.entry(client_id).or_default() += count;
                 }
-                Some(EventType::LoginError) => hour.failed += count,
-                _ => {}
+                EventGroup::FailedSignIns => hour.failed += count,
+                EventGroup::Others => {}
             }
         }
         activity
@@ -74,6 +75,7 @@ impl SignInActivity {
     }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Counts the stored sign-ins of the last `hours` hours.
     pub async fn sign_in_activity(
@@ -99,16 +101,17 @@ mod tests {
 
     #[test]
     fn counts_fall_into_their_hours_and_other_types_count_only_against_the_limit() {
-        let counted = |hour: i64, kind: &str, count| HourlyCount {
-            hour: UnixMs(7 + hour * HOUR_MS),
-            kind: kind.into(),
-            client_id: "shop".into(),
-            count,
-        };
-        let mut counts = vec![counted(0, "LOGIN", 2), counted(1, "LOGIN_ERROR", 3), counted(2, "LOGIN", 4)];
+        let counted =
+            |hour: i64, group, count| HourlyCount { hour: UnixMs(7 + hour * HOUR_MS), group, count };
+        let to_shop = EventGroup::SignIns { client_id: "shop".into() };
+        let mut counts = vec![
+            counted(0, to_shop.clone(), 2),
+            counted(1, EventGroup::FailedSignIns, 3),
+            counted(2, to_shop, 4),
+        ];
         assert!(SignInActivity::of(UnixMs(7), 2, counts.clone()).is_complete);
 
-        counts.push(counted(0, "", MAX_COUNTED - 9));
+        counts.push(counted(0, EventGroup::Others, MAX_COUNTED - 9));
         let activity = SignInActivity::of(UnixMs(7), 2, counts);
         let hours: Vec<_> = activity.hours.iter().map(|hour| (hour.succeeded, hour.failed)).collect();
         assert_eq!((hours, activity.clients["shop"], activity.is_complete), (vec![(2, 0), (4, 3)], 6, false));

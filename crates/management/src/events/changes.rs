@@ -4,6 +4,7 @@ use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{AdminEvent, ResourceType};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::{admin_events, revisions::FieldChange};
@@ -39,6 +40,7 @@ fn permissions_to_view(resource: ResourceType) -> &'static [Permission] {
     }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Adds changed values to the first admin event that this actor has caused.
     pub async fn record_changes(

@@ -8,7 +8,8 @@ use keyraft_core::{
     identity::actor::{Actor, AdminResource},
     services::events::refusals::{MAX_FOUND, Query, RefusalSearchTerm, reduce},
 };
-use keyraft_model::{Event, RealmId, User, text};
+use keyraft_macros::checked_operations;
+use keyraft_model::{Event, RealmId, UnixMs, User, text};
 use keyraft_realm::admin_roles::{MASTER, Permission};
 use keyraft_store::events::{self, EventCursor, EventFilter};
 
@@ -60,6 +61,7 @@ pub struct Refusals {
     pub has_unread_events: bool,
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Finds the refusals of a realm. In `master`, an error id also finds an error page that belongs to no realm.
     pub fn find_refusals<'a>(
@@ -124,9 +126,9 @@ impl Administration<'_> {
         found: &mut Vec<Event>,
     ) -> Result<bool, Error> {
         let filter = EventFilter {
-            client_id: query.client_id.clone().unwrap_or_default(),
+            client_id: query.client_id.clone(),
             only_failures: true,
-            from: query.now.0.saturating_sub(STORED_DAYS * 86_400_000),
+            from: Some(UnixMs(query.now.0.saturating_sub(STORED_DAYS * 86_400_000))),
             ..EventFilter::default()
         };
         let known: HashSet<String> = found.iter().filter_map(|refusal| refusal.error_id.clone()).collect();

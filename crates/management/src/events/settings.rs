@@ -7,6 +7,7 @@ use keyraft_core::{
         audit::AuditSettings,
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{OperationType, ResourceType};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -45,6 +46,7 @@ impl Input for EventSettingsInput {
     const CLASS: &'static str = "RealmEventsConfigRepresentation";
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Changes the event settings. Turning admin events on and turning them off both cause an admin event.
     ///

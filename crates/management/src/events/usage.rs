@@ -7,6 +7,7 @@ use keyraft_core::{
     identity::actor::{Actor, AdminResource},
     services::events::usage::{DAY, start_of_day},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::UnixMs;
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::usage;
@@ -43,6 +44,7 @@ pub struct Usage {
     pub last_sign_ins: BTreeMap<UnixMs, i64>,
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Returns the usage of the last days. The latest seconds of other nodes are missing.
     pub async fn usage(&self, actor: &Actor, realm: &RealmView) -> Result<Usage, Error> {

@@ -7,6 +7,7 @@ use keyraft_core::{
         audit::{Audit, IdPosition},
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Attributes, Conflict, EntityKind, HasSettings as _, OperationType, RealmId, RequiredAction, ResourceType,
     Setting, setting::action_config,
@@ -25,6 +26,7 @@ type Actions = Vec<RequiredAction>;
 
 const NOT_FOUND: Error = Error::NotFound(EntityKind::RequiredAction);
 
+#[checked_operations]
 impl Administration<'_> {
     /// Registers a provider as an enabled required action that runs last.
     ///

@@ -4,6 +4,7 @@ use keyraft_core::{
     RealmView,
     identity::{actor::Actor, audit::IdPosition},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     AuthenticatorConfig, FlowId, OperationType, ResourceType,
     secrets::{is_withheld, mask},
@@ -20,6 +21,7 @@ use crate::Administration;
 
 const RESOURCE: ResourceType = ResourceType::AuthenticatorConfig;
 
+#[checked_operations]
 impl Administration<'_> {
     /// Creates a configuration, and returns its id. With an `execution` it replaces that execution's configuration.
     ///

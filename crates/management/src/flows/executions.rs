@@ -4,6 +4,7 @@ use keyraft_core::{
     Error, RealmView,
     identity::{actor::Actor, audit::IdPosition},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{Execution, Flow, FlowId, OperationType, Requirement, ResourceType};
 use keyraft_realm::{
     flows::{catalog, providers::FlowProvider},
@@ -16,6 +17,7 @@ use super::{
 };
 use crate::Administration;
 
+#[checked_operations]
 impl Administration<'_> {
     /// Adds an execution of a provider to `parent`, and returns its id. It is disabled unless the provider allows only one
     /// requirement.

@@ -9,6 +9,7 @@ use keyraft_core::{
         memberships::may_join,
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{Conflict, Group, GroupId, OperationType, ResourceType, User, user::UserGrant};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -50,6 +51,7 @@ impl MembershipChange<'_> {
     }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Lists a page of a group's direct members whom the caller may view.
     pub async fn list_members(

@@ -7,6 +7,7 @@ use keyraft_core::{
     saml::MetadataFreshness,
 };
 use keyraft_federation::saml::{SamlProviderSettings, is_saml};
+use keyraft_macros::checked_operations;
 use keyraft_model::{EntityKind, IdentityProvider};
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 
@@ -16,6 +17,7 @@ pub use keyraft_federation::upstream::{
     UpstreamTestFinding, UpstreamTestOutcome, UpstreamTestStep, signs_in,
 };
 
+#[checked_operations]
 impl Administration<'_> {
     /// Tests a provider's stored settings. `redirect_uri` is its broker endpoint.
     ///

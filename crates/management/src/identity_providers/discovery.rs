@@ -6,6 +6,7 @@ use keyraft_core::{
     identity::actor::{Actor, AdminResource},
     services::outbound::{OutboundGuard, UrlSource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{JsonObject, UnixMs, setting::broker_config};
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 use serde_json::{Value, json};
@@ -43,6 +44,7 @@ pub struct ProviderProposal {
     pub internal_url: Option<String>,
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Fetches the metadata of an identity provider, and returns the configuration that it describes.
     ///

@@ -8,6 +8,7 @@ use keyraft_core::{
         memberships::may_join,
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, JsonList, JsonObject, ListKey,
     OperationType, Realm, ResourceType,
@@ -78,6 +79,7 @@ fn require_provider(
     Ok(())
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Creates a mapper and returns its id.
     ///

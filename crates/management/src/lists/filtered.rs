@@ -8,6 +8,7 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Group, GroupId, Organization, User,
     filter::{EntityTimes, Filter, FilterPage, GroupCondition, TextTest, UserCondition},
@@ -25,6 +26,7 @@ use crate::{Administration, lists::visible::restriction_of};
 /// The most names in one filter for which a legacy user store is asked.
 const MAX_LOOKUPS: usize = 4;
 
+#[checked_operations]
 impl Administration<'_> {
     /// Returns a page of the matching users by username, without service accounts.
     ///

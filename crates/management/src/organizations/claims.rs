@@ -5,6 +5,7 @@ use keyraft_core::{
     identity::actor::{Actor, AdminResource},
 };
 use keyraft_crypto::{digest::sha256, encoding::hex};
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Conflict, Domain, EntityKind, OperationType, Organization,
     organization::{
@@ -113,6 +114,7 @@ fn require_claim(organization: &Organization, name: &str) -> Result<(), Error> {
     if organization.domain_claims().iter().any(|claim| claim == name) { Ok(()) } else { Err(NO_CLAIM) }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     async fn require_claimant(
         &self,

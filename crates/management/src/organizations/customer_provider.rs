@@ -11,6 +11,7 @@ use keyraft_core::{
     identity::{actor::Actor, audit::Audit},
 };
 use keyraft_crypto::random;
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     DurationMs, IdentityProvider, OperationType, Organization, OrganizationId, ProviderEntries,
     organization::{
@@ -128,6 +129,7 @@ fn remove_for_customer(
     Ok(())
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Checks that a customer may change their single sign-on, and returns the alias of their provider.
     async fn require_own_provider(

@@ -9,6 +9,7 @@ use keyraft_core::{
         fine_grained::{DeletedEntities, schema::EntityType},
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{EntityKind, GroupId, OperationType, OrganizationId, ResourceType, UnixMs, UserId};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::{
@@ -27,6 +28,7 @@ enum Step {
     Members(String),
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Deletes an organization with its managed members. Other members keep their accounts, and its identity providers
     /// are unlinked, except that a customer's is deleted. A large one takes several transactions; after a failure, calling it again continues the work.

@@ -1,6 +1,7 @@
 //! Lists the events that an organization's own administrators read.
 
 use keyraft_core::{Error, RealmView, identity::actor::Actor};
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     OrganizationId,
     organization::{event::OrganizationEvent, self_service::SelfServicePart},
@@ -12,6 +13,7 @@ use crate::Administration;
 /// The number of the newest events that can be read. It bounds the rows that one request skips.
 pub const MAX_EVENTS: i64 = 1_000;
 
+#[checked_operations]
 impl Administration<'_> {
     /// Lists a page of an organization's events for a customer, newest first. The realm's administrators have the admin events.
     pub async fn list_organization_events(

@@ -19,6 +19,7 @@ use keyraft_core::{
         content::{EmailContent, EmailContext, EmailLink},
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Client, Conflict, DurationMs, EntityKind, Invitation, InvitationId, OperationType, Organization,
     OrganizationId, ResourceType, User, UserId,
@@ -76,6 +77,7 @@ enum Origin<'a> {
     Resend(&'a InvitationId),
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Emails an invitation to an address and stores it. A failed delivery is the inner error, and stores nothing.
     ///

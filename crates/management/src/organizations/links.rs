@@ -7,6 +7,7 @@ use keyraft_core::{
         audit::Audit,
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Conflict, EntityKind, IdentityProvider, OperationType, Organization, OrganizationId, ResourceType,
     organization_links::{AutoMembership, DomainRoute, OrganizationLink},
@@ -33,6 +34,7 @@ pub struct LinkSettings {
     pub routes: Option<Vec<DomainRoute>>,
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Links an identity provider, given by its alias or `internalId`, to an organization.
     ///

@@ -1,6 +1,7 @@
 //! Gives organization roles to members and to an organization's groups.
 
 use keyraft_core::{Error, RealmView, UserRecord, identity::actor::Actor};
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     EntityKind, GroupId, OperationType, OrganizationId, ResourceType, UserId,
     organization::{
@@ -36,6 +37,7 @@ fn check_own_access(
     if required.is_some() { check_own_login(view, id, &own) } else { Ok(()) }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Validates a change of roles, and returns the form to store.
     pub(crate) fn check_organization_roles(

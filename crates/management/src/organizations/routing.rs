@@ -7,6 +7,7 @@ use keyraft_core::{
         audit::Audit,
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Conflict, EntityKind, IdentityProvider, OperationType, Organization, ProviderEntries,
     organization_links::{ANY, AutoMembership, DOMAIN, DomainRoute, OrganizationLink},
@@ -95,6 +96,7 @@ impl Routing<'_> {
     }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Links a provider to an organization, and replaces its domain and redirect switch.
     ///

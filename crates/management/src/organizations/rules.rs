@@ -1,6 +1,7 @@
 //! Changes the rules that an organization sets for its members' logins.
 
 use keyraft_core::{Error, RealmView, UserRecord, broker::customer, identity::actor::Actor};
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     OperationType, Organization, OrganizationId,
     organization::{
@@ -98,6 +99,7 @@ pub(crate) fn require_unneeded<'a>(
     })
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Checks the change of an organization's sign-in rules and of its redirect URL, if there is one.
     pub(super) async fn check_rules(

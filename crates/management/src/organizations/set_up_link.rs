@@ -9,6 +9,7 @@ use keyraft_core::{
     },
 };
 use keyraft_crypto::{digest::sha256_base64url, random};
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     DurationMs, OperationType, Organization, User,
     organization::{
@@ -46,6 +47,7 @@ impl Input for SetUpLinkInput {
     const CLASS: &'static str = "OrganizationSetUpLinkRepresentation";
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Emails a set-up link, which replaces an earlier one. A failed delivery is the inner error, and changes nothing.
     ///

@@ -7,6 +7,7 @@ use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{JsonObject, OperationType, Realm, ResourceType, WebAuthnPolicy, realm_attribute};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -40,6 +41,7 @@ const POLICIES: [&str; 2] = ["otpPolicy", WebAuthnPolicy::FIELD_PREFIX];
 /// The one map that an update merges.
 const HEADERS: &str = "browserSecurityHeaders";
 
+#[checked_operations]
 impl Administration<'_> {
     /// Applies a JSON Merge Patch (RFC 7396) to a realm's settings as stored when the transaction runs.
     ///

@@ -5,6 +5,7 @@ use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{EntityKind, OperationType, UnixMs};
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 use keyraft_store::{
@@ -31,6 +32,7 @@ const MAX_PER_DELEGATE: usize = 2;
 /// The most groups or required actions in a job's action.
 const MAX_CHOICES: usize = 100;
 
+#[checked_operations]
 impl Administration<'_> {
     /// Stores a job and starts it in the background.
     ///

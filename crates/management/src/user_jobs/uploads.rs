@@ -5,6 +5,7 @@ use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::EntityKind;
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 use keyraft_store::user_jobs::{self, UserJobRecord};
@@ -37,6 +38,7 @@ struct Description {
     size: usize,
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Keeps a file for the caller for a day, and returns its id.
     ///

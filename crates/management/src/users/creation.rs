@@ -10,6 +10,7 @@ use keyraft_core::{
     },
 };
 use keyraft_crypto::Secret;
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Credential, GroupId, Membership, OperationType, ResourceType, UnixMs, User, UserId,
     organization::event::OrganizationEventType, user_attribute,
@@ -40,6 +41,7 @@ impl UserInput {
     }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Creates a user with their credentials, groups and federated identities.
     ///

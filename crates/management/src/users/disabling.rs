@@ -7,6 +7,7 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     EntityKind, OperationType, User, UserId, organization::event::OrganizationEventType, user::Blocker,
     user_attribute::OFFBOARDING_REFUSED,
@@ -59,6 +60,7 @@ impl Disabling {
     }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Disables a user. Their profile is not validated, so that an invalid one keeps no account open.
     ///

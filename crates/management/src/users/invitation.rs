@@ -9,6 +9,7 @@ use keyraft_core::{
         content::{EmailContent, EmailContext, EmailLink},
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{DurationMs, EntityKind, OperationType, action_id, user::UserInvitation};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -61,6 +62,7 @@ impl InvitationInput {
     }
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Emails an invitation, which replaces an earlier one. A failed delivery is the inner error, and changes nothing.
     ///

@@ -4,6 +4,7 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{JsonObject, OperationType, User, organization::event::OrganizationEventType};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -18,6 +19,7 @@ use serde_json::{Value, json};
 use super::{UserInput, UserPatch, may_have_credentials, validate_update};
 use crate::{Administration, groups::MembershipChange};
 
+#[checked_operations]
 impl Administration<'_> {
     /// Applies a JSON Merge Patch (RFC 7396) to a user as stored when the transaction runs.
     ///

@@ -6,6 +6,7 @@ use keyraft_core::{
     identity::actor::{Actor, AdminResource},
     storage::read::is_unstorable,
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     EntityKind, OperationType, ResourceType, User, UserId, organization::event::OrganizationEventType,
     text::lower, user::RemovedUser,
@@ -24,6 +25,7 @@ use crate::Administration;
 /// The most markers in one page.
 const MAX_PAGE: i64 = 1_000;
 
+#[checked_operations]
 impl Administration<'_> {
     /// Deletes a user with all their data, and ends their online and offline sessions.
     ///

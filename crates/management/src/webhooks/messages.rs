@@ -9,6 +9,7 @@ use keyraft_core::{
     services::webhooks::{self, request, retention},
     storage::read::is_unstorable,
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{ClientUuid, EntityKind, OperationType};
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 use keyraft_store::webhook_messages::{self, WebhookQueue};
@@ -76,6 +77,7 @@ pub fn represent_message(message: &WebhookMessage) -> Value {
     shown
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// A page of an endpoint's messages in one state or in all, newest first and without their payloads.
     ///

@@ -10,6 +10,7 @@ use keyraft_core::{
     identity::{actor::Actor, workflows::ResolvedWorkflow},
 };
 use keyraft_crypto::digest::sha256_base64url;
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Component, ComponentId, RealmId, UnixMs, UserId,
     workflow::{MAX_WORKFLOWS, WORKFLOW_PROVIDER, Workflow},
@@ -168,6 +169,7 @@ pub async fn approve_imported(
     Ok(())
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Returns the approval with which a workflow acts as the caller, to be stored with its components.
     pub(crate) async fn approve_workflow(

@@ -8,6 +8,7 @@ use keyraft_core::{
         workflows::{PrivilegedSteps, ResolvedWorkflow, StepGuardState},
     },
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     Component, ComponentId,
     workflow::{FlawImpact, LENDS_ADMIN_ACCESS, Workflow},
@@ -93,6 +94,7 @@ pub(super) fn withheld() -> String {
     )
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Examines the workflows with these ids, and returns the results in their order.
     pub async fn examine_workflows(

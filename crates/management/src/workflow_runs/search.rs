@@ -4,6 +4,7 @@ use keyraft_core::{
     Core, Error, RealmView,
     identity::{actor::Actor, workflows::ResolvedWorkflow},
 };
+use keyraft_macros::checked_operations;
 use keyraft_model::{
     UnixMs, User, UserId,
     workflow::{NameKind, StepKind, Workflow},
@@ -130,6 +131,7 @@ fn is_exempt(workflow: &Workflow, user: &User) -> bool {
     user.service_account_client.is_some() || (!user.enabled && changes.eq([StepKind::DisableUser]))
 }
 
+#[checked_operations]
 impl Administration<'_> {
     /// Finds the users or clients that a schedule of this workflow would reach. The workflow need not be saved.
     ///

@@ -5,18 +5,16 @@ use keyraft_core::{
     RealmView,
     identity::actor::{Actor, RequestInfo},
 };
-use keyraft_management::{AdministrationExt as _, scim_tokens};
-use keyraft_oidc::{
-    Oidc,
-    bearer::{self, BearerError},
-};
+use keyraft_gateway::Gateway;
+use keyraft_management::scim_tokens;
+use keyraft_oidc::bearer::{self, BearerError};
 use keyraft_web::RequestOrigin;
 
 use crate::error::Error;
 
 /// Returns the caller with its permissions in `realm`.
 pub(super) async fn actor(
-    oidc: &Oidc,
+    gateway: &Gateway,
     realm: &RealmView,
     origin: &RequestOrigin,
     parts: &Parts,
@@ -27,28 +25,35 @@ pub(super) async fn actor(
     let actor = match bearer::token_in(&parts.headers, "bearer")
         .filter(|token| token.starts_with(scim_tokens::PREFIX))
     {
-        Some(token) => oidc.core.admin().scim_token_actor(realm, token).await?.ok_or_else(unauthorized)?,
-        None => of_access_token(oidc, realm, origin, parts).await?,
+        Some(token) => gateway.scim_token_actor(realm, token).await?.ok_or_else(unauthorized)?,
+        None => of_access_token(gateway, realm, origin, parts).await?,
     };
     let issuer = Some(origin.issuer(&realm.settings));
     Ok(actor.with_request(RequestInfo { ip: origin.client_ip.to_string(), issuer, resource_path: None }))
 }
 
 async fn of_access_token(
-    oidc: &Oidc,
+    gateway: &Gateway,
     realm: &RealmView,
     origin: &RequestOrigin,
     parts: &Parts,
 ) -> Result<Actor, Error> {
-    let bearer =
-        match bearer::bearer_or_holder(oidc, origin, &parts.headers, &parts.method, parts.uri.path()).await {
-            Ok(bearer) if bearer.realm.id == realm.id => bearer,
-            Ok(_) | Err(BearerError::Unauthorized) => return Err(unauthorized()),
-            Err(error @ BearerError::ForeignOrigin) => {
-                return Err(Error::new(StatusCode::FORBIDDEN, error.to_string()));
-            }
-            Err(BearerError::Failure(error)) => return Err(error.into()),
-        };
+    let bearer = match bearer::bearer_or_holder(
+        gateway.oidc(),
+        origin,
+        &parts.headers,
+        &parts.method,
+        parts.uri.path(),
+    )
+    .await
+    {
+        Ok(bearer) if bearer.realm.id == realm.id => bearer,
+        Ok(_) | Err(BearerError::Unauthorized) => return Err(unauthorized()),
+        Err(error @ BearerError::ForeignOrigin) => {
+            return Err(Error::new(StatusCode::FORBIDDEN, error.to_string()));
+        }
+        Err(BearerError::Failure(error)) => return Err(error.into()),
+    };
     if bearer.client.client.public_client {
         return Err(Error::new(StatusCode::FORBIDDEN, "Public client not allowed"));
     }
@@ -56,8 +61,8 @@ async fn of_access_token(
     if !bearer.has_audience(&crate::base_url(&origin.issuer(&realm.settings))) {
         return Err(Error::new(StatusCode::UNAUTHORIZED, "Invalid token audience"));
     }
-    bearer.require_second_factor_of(oidc, bearer::ADMIN_CONSOLE).await?;
-    Ok(oidc.core.administrator(&bearer.principal(oidc).await?, realm).await?)
+    bearer.require_second_factor_of(gateway.oidc(), bearer::ADMIN_CONSOLE).await?;
+    Ok(gateway.administrator(&bearer.principal(gateway.oidc()).await?, realm).await?)
 }
 
 fn unauthorized() -> Error {

@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use http::Method;
 use keyraft_core::{
-    Core, RealmView, UserRecord,
+    RealmView, UserRecord,
     directory::ReadPurpose,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_gateway::Gateway;
+use keyraft_management::CheckedOperations;
 use keyraft_model::{Group, GroupId, JsonObject, filter::EntityTimes};
 use keyraft_realm::{admin_roles::Permission, authz};
 use keyraft_web::extract::segment;
@@ -21,7 +23,9 @@ use crate::{
 
 #[derive(Clone)]
 pub(super) struct Context {
-    pub(super) core: Core,
+    pub(super) gateway: Gateway,
+    /// The operations of `actor` in `realm`.
+    pub(super) admin: CheckedOperations,
     pub(super) realm: Arc<RealmView>,
     pub(super) actor: Actor,
     pub(super) base_url: String,
@@ -43,8 +47,9 @@ impl Context {
     /// Returns the request with the realm as it is after a write.
     pub(super) async fn reloaded(&self) -> Result<Self, Error> {
         let realm =
-            self.core.realm(&self.realm.name).await?.ok_or_else(|| Error::not_found(&self.realm.name))?;
-        Ok(Self { realm, ..self.clone() })
+            self.gateway.realm(&self.realm.name).await?.ok_or_else(|| Error::not_found(&self.realm.name))?;
+        let admin = self.admin.with_realm(&realm);
+        Ok(Self { admin, realm, ..self.clone() })
     }
 
     /// Reads the body of a PUT or PATCH.
@@ -60,7 +65,7 @@ impl Context {
 
     /// Finds a user. Service accounts do not exist here, nor do outsiders for an organization's token.
     pub(super) async fn user(&self, id: &str) -> Result<Option<Arc<UserRecord>>, Error> {
-        let found = self.core.current_user(&self.realm, &id.into(), ReadPurpose::Administration).await?;
+        let found = self.gateway.current_user(&self.realm, &id.into(), ReadPurpose::Administration).await?;
         Ok(found.filter(|record| {
             record.user.service_account_client.is_none()
                 && (self.actor.organization().is_none()

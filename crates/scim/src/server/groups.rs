@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use http::Method;
 use keyraft_core::{UserRecord, identity::actor::AdminResource};
-use keyraft_management::{AdministrationExt as _, groups::MembershipChange};
+use keyraft_management::groups::MembershipChange;
 use keyraft_model::{
     Group, MultiAttributes, User,
     filter::{EntityTimes, Filter, FilterPage, TextTest, UserCondition},
@@ -30,12 +30,10 @@ const MAX_EXTERNAL_ID: usize = 1024;
 type Movers = Vec<(Arc<UserRecord>, bool)>;
 
 pub(super) async fn list(cx: &Context, skipped: usize, count: usize) -> Result<FilterPage<Value>, Error> {
-    let admin = cx.core.admin();
     let mapping = ScimMapping::of_groups();
     let filter = conditions::of_groups(&mapping, &cx.search.filter()?)?;
-    let found =
-        admin.filter_groups(&cx.actor, &cx.realm, &filter, skipped, count).await.map_err(Error::of_search)?;
-    let times = admin.group_times(&cx.actor, &cx.realm, &found.items).await?;
+    let found = cx.admin.filter_groups(&filter, skipped, count).await.map_err(Error::of_search)?;
+    let times = cx.admin.group_times(&found.items).await?;
     let mut items = Vec::new();
     let mut budget = MAX_MEMBERSHIPS;
     for (group, times) in found.items.into_iter().zip(times) {
@@ -52,30 +50,28 @@ pub(super) async fn list(cx: &Context, skipped: usize, count: usize) -> Result<F
 
 pub(super) async fn get(cx: &Context, id: &str) -> Result<Value, Error> {
     let group = viewable(cx, id)?;
-    let mut times = cx.core.admin().group_times(&cx.actor, &cx.realm, &[group]).await?;
+    let mut times = cx.admin.group_times(&[group]).await?;
     respond(cx, group, times.pop().unwrap_or_default()).await
 }
 
 pub(super) async fn create(cx: &Context) -> Result<Value, Error> {
-    let admin = cx.core.admin();
     let mapping = ScimMapping::of_groups();
     let empty = Group::default();
     let changes = Changes::of_resource(&mapping, &cx.body, None)?;
     let input = input_of(&edited(&empty, &changes)?);
     let movers = named_movers(cx, &empty, &changes.memberships).await?;
-    let group = admin.create_group(&cx.actor, &cx.realm, cx.actor.group_root().as_ref(), &input).await?;
+    let group = cx.admin.create_group(cx.actor.group_root().as_ref(), &input).await?;
     // Permissions on a group can only be evaluated once the realm has it.
     let cx = &cx.reloaded().await?;
     if !movers.is_empty()
-        && let Err(error) =
-            admin.change_memberships(&cx.actor, &cx.realm, &membership_changes(&group, &movers)).await
+        && let Err(error) = cx.admin.change_memberships(&membership_changes(&group, &movers)).await
     {
-        Box::pin(admin.delete_group(&cx.actor, &cx.realm, &group)).await?;
+        cx.admin.delete_group(&group).await?;
         return Err(error.into());
     }
     // A fine-grained permission may allow creating a group without viewing it.
     let shown = if cx.may_view_group(&group) { vec![&group] } else { Vec::new() };
-    let mut times = admin.group_times(&cx.actor, &cx.realm, &shown).await?;
+    let mut times = cx.admin.group_times(&shown).await?;
     respond(cx, &group, times.pop().unwrap_or_default()).await
 }
 
@@ -88,7 +84,7 @@ pub(super) async fn update(cx: &Context, id: &str) -> Result<Value, Error> {
         // As in Keycloak, a change of members leaves `lastModified` as it is.
         Ok(updated) if updated == *group => get(cx, id).await,
         Ok(updated) => {
-            let times = cx.core.admin().mark_group_modified(&cx.actor, &cx.realm, group).await?;
+            let times = cx.admin.mark_group_modified(group).await?;
             respond(cx, &updated, times).await
         }
         Err(refusal) => {
@@ -116,7 +112,6 @@ async fn leavers(cx: &Context, group: &Group, wanted: &Memberships) -> Result<Mo
 
 /// Applies a whole request in one transaction, and returns the changed group.
 async fn apply(cx: &Context, group: &Group, changes: &Changes<'_>) -> Result<Group, Error> {
-    let admin = cx.core.admin();
     let updated = edited(group, changes)?;
     let mut movers = named_movers(cx, group, &changes.memberships).await?;
     if changes.memberships.ends_others {
@@ -125,13 +120,13 @@ async fn apply(cx: &Context, group: &Group, changes: &Changes<'_>) -> Result<Gro
     let memberships = membership_changes(group, &movers);
     if updated == *group {
         if !memberships.is_empty() {
-            admin.change_memberships(&cx.actor, &cx.realm, &memberships).await?;
+            cx.admin.change_memberships(&memberships).await?;
         }
         return Ok(updated);
     }
     // An input without a name is refused.
     let edit = |stored: &Group| edited(stored, changes).map_or_default(|new| input_of(&new));
-    admin.edit_group(&cx.actor, &cx.realm, group, &edit, &memberships).await?;
+    cx.admin.edit_group(group, &edit, &memberships).await?;
     Ok(updated)
 }
 
@@ -148,7 +143,7 @@ async fn delete_with_subgroups(cx: &Context, group: &Group) -> Result<(), Error>
     if cx.realm.groups.below(&group.id).into_iter().any(|below| cx.is_admin_group(below)) {
         return Err(Error::forbidden());
     }
-    Ok(cx.core.admin().delete_group(&cx.actor, &cx.realm, group).await?)
+    Ok(cx.admin.delete_group(group).await?)
 }
 
 fn viewable<'a>(cx: &'a Context, id: &str) -> Result<&'a Group, Error> {
@@ -218,15 +213,12 @@ async fn named_movers(cx: &Context, group: &Group, wanted: &Memberships) -> Resu
 ///
 /// It skips those whom the caller may not manage. Otherwise one administrator would block every removal from the group.
 async fn replaceable(cx: &Context, group: &Group, movers: Movers) -> Result<Movers, Error> {
-    let admin = cx.core.admin();
     let mut kept = Vec::new();
     for (record, joins) in movers {
         let may = if joins || cx.actor.has_all_permissions_of_user(&cx.realm, &record) {
             cx.may(Permission::ManageGroupMembership, AdminResource::UserRecord(&record))
         } else {
-            leaving::is_accepted(
-                Box::pin(admin.check_leave_group(&cx.actor, &cx.realm, &record, group)).await,
-            )?
+            leaving::is_accepted(cx.admin.check_leave_group(&record, group).await)?
         };
         if may {
             kept.push((record, joins));
@@ -251,7 +243,7 @@ async fn unnamed_members(cx: &Context, group: &Group, wanted: &Memberships) -> R
     cx.require(Permission::ManageGroupMembership, AdminResource::Group(&group.id))?;
     let mut users = members(cx, group, MAX_MEMBERSHIPS).await?.ok_or_else(too_many_members)?;
     users.retain(|user| !wanted.named.contains_key(user.id.as_str()));
-    let records = cx.core.admin().user_records(&cx.actor, &cx.realm, users).await?;
+    let records = cx.admin.user_records(users).await?;
     let movers: Movers = records.into_iter().map(|record| (Arc::new(record), false)).collect();
     replaceable(cx, group, movers).await
 }
@@ -267,10 +259,10 @@ async fn members(cx: &Context, group: &Group, max: usize) -> Result<Option<Vec<U
     }
     let filter = Filter::Is(UserCondition::Group(TextTest::equals(group.id.as_str())));
     // Counting is much cheaper than sorting a group that turns out to be too large.
-    if cx.core.admin().filter_users(&cx.actor, &cx.realm, &filter, 0, 0).await?.total > max {
+    if cx.admin.filter_users(&filter, 0, 0).await?.total > max {
         return Ok(None);
     }
-    let page = cx.core.admin().filter_users(&cx.actor, &cx.realm, &filter, 0, max).await?;
+    let page = cx.admin.filter_users(&filter, 0, max).await?;
     Ok((page.total <= max).then_some(page.items))
 }
 

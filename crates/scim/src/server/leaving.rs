@@ -4,7 +4,7 @@
 //! `docs/internals/decisions/0067-leaving-always-works.md`.
 
 use keyraft_core::{UserRecord, identity::actor::AdminResource};
-use keyraft_management::{AdministrationExt as _, groups::MembershipChange, users::Disabling};
+use keyraft_management::{groups::MembershipChange, users::Disabling};
 use keyraft_realm::admin_roles::Permission;
 
 use super::Context;
@@ -36,9 +36,8 @@ impl Deactivation {
 
 /// Disables a user. An administrator whom the caller may not disable is signed out and reported instead.
 pub(super) async fn deactivate(cx: &Context, record: &UserRecord) -> Result<Deactivation, Error> {
-    let admin = cx.core.admin();
     if !cx.is_admin(record) || cx.actor.may_offboard(&cx.realm, &record.user) {
-        let disabled = admin.disable_user(&cx.actor, &cx.realm, record, Disabling::by_scim(&cx.actor)).await;
+        let disabled = cx.admin.disable_user(record, Disabling::by_scim(&cx.actor)).await;
         match disabled {
             Ok(()) => return Ok(Deactivation::Done),
             Err(keyraft_core::Error::Denied(_)) => {}
@@ -55,7 +54,7 @@ pub(super) async fn deactivate(cx: &Context, record: &UserRecord) -> Result<Deac
             "SCIM client may not offboard this user, who stays enabled"
         );
     }
-    let reported = Box::pin(admin.report_refused_offboarding(&cx.actor, &cx.realm, record)).await;
+    let reported = cx.admin.report_refused_offboarding(record).await;
     Ok(if is_accepted(reported)? { Deactivation::Reported } else { Deactivation::Refused })
 }
 
@@ -75,7 +74,7 @@ pub(super) async fn remove_despite(
     // A batch that is refused is halved until the removal at fault is alone.
     let mut batches = vec![removals];
     while let Some(batch) = batches.pop().filter(|batch| !batch.is_empty()) {
-        if is_accepted(Box::pin(cx.core.admin().change_memberships(&cx.actor, &cx.realm, batch)).await)? {
+        if is_accepted(cx.admin.change_memberships(batch).await)? {
             ended += batch.len();
         } else if batch.len() > 1 {
             let (first, second) = batch.split_at(batch.len() / 2);

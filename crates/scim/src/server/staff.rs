@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use keyraft_core::UserRecord;
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     User,
     filter::{Filter, FilterPage, TextTest, UserCondition},
@@ -27,7 +26,7 @@ pub(super) fn includes(cx: &Context, user: &User) -> bool {
 /// Returns an unmanaged member whom the token does not see, because they have changed their address. It may only remove them.
 pub(super) async fn hidden_member(cx: &Context, id: &str) -> Result<Option<Arc<UserRecord>>, Error> {
     let Some(organization) = cx.actor.organization() else { return Ok(None) };
-    let Some(record) = cx.core.user(&cx.realm, &id.into()).await? else { return Ok(None) };
+    let Some(record) = cx.gateway.user(&cx.realm, &id.into()).await? else { return Ok(None) };
 
     // A guest who has always had another address is not the directory's to remove.
     let is_hidden = cx.actor.has_unmanaged_member(&cx.realm, &record.user)
@@ -43,8 +42,7 @@ pub(super) async fn find_by_user_name(
 ) -> Result<FilterPage<User>, Error> {
     let Some(name) = searched_user_name(filter) else { return Ok(FilterPage::default()) };
     let by_address = Filter::Is(UserCondition::Email(TextTest::equals(name)));
-    let admin = cx.core.admin();
-    let found = admin.filter_users(&cx.actor, &cx.realm, &by_address, 0, super::search::MAX_RESULTS).await;
+    let found = cx.admin.filter_users(&by_address, 0, super::search::MAX_RESULTS).await;
 
     let mut users = found.map_err(Error::of_search)?.items;
     users.retain(|user| includes(cx, user));
@@ -77,6 +75,5 @@ pub(super) fn require_same_address(user: &User, changes: &Changes<'_>) -> Result
 pub(super) async fn remove(cx: &Context, record: &UserRecord) -> Result<(), Error> {
     let organization = cx.actor.organization().and_then(|id| cx.realm.organizations.find(id));
     let organization = organization.ok_or_else(Error::forbidden)?;
-    let admin = cx.core.admin();
-    Ok(Box::pin(admin.leave_organization(&cx.actor, &cx.realm, organization, &record.user.id)).await?)
+    Ok(cx.admin.leave_organization(organization, &record.user.id).await?)
 }

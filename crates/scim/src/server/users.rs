@@ -5,7 +5,6 @@ use std::{collections::BTreeMap, sync::Arc};
 use http::StatusCode;
 use keyraft_core::{UserRecord, identity::actor::AdminResource};
 use keyraft_management::{
-    AdministrationExt as _,
     groups::MembershipChange,
     users::{Disabling, UserInput},
 };
@@ -51,7 +50,7 @@ async fn require_free_alias(
         Filter::Is(UserCondition::Attribute(attribute, TextTest::equals(&name))),
     ]);
     if cx.may(Permission::QueryUsers, AdminResource::AllUsers)
-        && cx.core.admin().filter_users(&cx.actor, &cx.realm, &filter, 0, 1).await?.total > 0
+        && cx.admin.filter_users(&filter, 0, 1).await?.total > 0
     {
         return Err(keyraft_core::Error::Conflict { what: Conflict::Username, name }.into());
     }
@@ -68,14 +67,7 @@ async fn preferring_alias(
         && let [Filter::Is(UserCondition::Username(_)), alias @ Filter::Is(UserCondition::Attribute(name, _))] =
             parts.as_slice()
         && mapping.alias.as_ref() == Some(name)
-        && cx
-            .core
-            .admin()
-            .filter_users(&cx.actor, &cx.realm, alias, 0, 1)
-            .await
-            .map_err(Error::of_search)?
-            .total
-            > 0
+        && cx.admin.filter_users(alias, 0, 1).await.map_err(Error::of_search)?.total > 0
     {
         return Ok(alias.clone());
     }
@@ -83,18 +75,17 @@ async fn preferring_alias(
 }
 
 pub(super) async fn list(cx: &Context) -> Result<FilterPage<Value>, Error> {
-    let admin = cx.core.admin();
     let mapping = mapping_of(cx);
     let filter =
         preferring_alias(cx, &mapping, conditions::of_users(&mapping, &cx.search.filter()?)?).await?;
-    let found = admin.filter_users(&cx.actor, &cx.realm, &filter, cx.search.first, cx.search.count).await;
+    let found = cx.admin.filter_users(&filter, cx.search.first, cx.search.count).await;
     let mut found = found.map_err(Error::of_search)?;
     if found.total == 0 && cx.actor.organization().is_some() {
         found = staff::find_by_user_name(cx, &filter).await?;
     }
-    let records = admin.user_records(&cx.actor, &cx.realm, found.items).await?;
+    let records = cx.admin.user_records(found.items).await?;
     let users: Vec<_> = records.iter().map(|record| &record.user).collect();
-    let times = admin.user_times(&cx.actor, &cx.realm, &users).await?;
+    let times = cx.admin.user_times(&users).await?;
     let items =
         records.iter().zip(times).map(|(record, times)| render(cx, &mapping, record, times)).collect();
     Ok(FilterPage { items, total: found.total })
@@ -102,7 +93,7 @@ pub(super) async fn list(cx: &Context) -> Result<FilterPage<Value>, Error> {
 
 pub(super) async fn get(cx: &Context, id: &str) -> Result<Value, Error> {
     let record = viewable(cx, id).await?;
-    let mut times = cx.core.admin().user_times(&cx.actor, &cx.realm, &[&record.user]).await?;
+    let mut times = cx.admin.user_times(&[&record.user]).await?;
     Ok(render(cx, &mapping_of(cx), &record, times.pop().unwrap_or_default()))
 }
 
@@ -123,7 +114,7 @@ pub(super) async fn create(cx: &Context) -> Result<Value, Error> {
         input.groups.get_or_insert_with(List::default).0.push(path);
         groups.push(id.clone());
     }
-    let user = cx.core.admin().create_user(&cx.actor, realm, &input).await?;
+    let user = cx.admin.create_user(&input).await?;
     let created = Some(user.created_timestamp);
     let record = UserRecord { user, groups, ..UserRecord::default() };
     Ok(render(cx, &mapping, &record, EntityTimes { created, modified: created }))
@@ -153,7 +144,7 @@ pub(super) async fn update(cx: &Context, id: &str) -> Result<Value, Error> {
         return Box::pin(update_staff(cx, &mapping, &record, &changes)).await;
     }
     let Err(mut refusal) = Box::pin(apply(cx, &mapping, &record, &changes)).await else {
-        let times = cx.core.admin().mark_user_modified(&cx.actor, &cx.realm, &record).await?;
+        let times = cx.admin.mark_user_modified(&record).await?;
         let updated = cx.user(id).await?.ok_or_else(|| Error::not_found(id))?;
         return Ok(render(cx, &mapping, &updated, times));
     };
@@ -197,7 +188,7 @@ async fn update_staff(
     staff::require_same_address(&record.user, changes)?;
     let memberships = membership_changes(cx, record, &changes.memberships)?;
     if !memberships.is_empty() {
-        cx.core.admin().change_memberships(&cx.actor, &cx.realm, &memberships).await?;
+        cx.admin.change_memberships(&memberships).await?;
     }
     get(cx, record.user.id.as_str()).await
 }
@@ -235,7 +226,7 @@ async fn apply(
         })
     };
     let memberships = membership_changes(cx, record, &changes.memberships)?;
-    Ok(cx.core.admin().edit_user(&cx.actor, &cx.realm, record, &edit, &memberships).await?)
+    Ok(cx.admin.edit_user(record, &edit, &memberships).await?)
 }
 
 /// Deletes a user, or deactivates one who cannot be deleted.
@@ -249,16 +240,15 @@ pub(super) async fn delete(cx: &Context, id: &str) -> Result<(), Error> {
     }
     let deletion = async {
         require_manageable(cx, &record)?;
-        let admin = cx.core.admin();
         let disabling = Disabling::by_scim(&cx.actor);
         // Prevents a customer from lifting the operator's block by creating the user again.
         if cx.actor.organization().is_some() && record.user.is_blocked_outside_organization() {
             return Err(Error::new(StatusCode::CONFLICT, "The user was blocked outside the organization"));
         }
         if federation::outlasts_deletion(&cx.realm, &record.user) {
-            return Ok(admin.disable_user(&cx.actor, &cx.realm, &record, disabling).await?);
+            return Ok(cx.admin.disable_user(&record, disabling).await?);
         }
-        Ok::<_, Error>(admin.delete_user(&cx.actor, &cx.realm, &record.user).await?)
+        Ok::<_, Error>(cx.admin.delete_user(&record.user).await?)
     };
     let Err(refusal) = deletion.await else { return Ok(()) };
     Err(match cx.user(id).await? {

@@ -8,6 +8,7 @@ mod fine_grained;
 mod flows;
 mod groups;
 mod organizations;
+mod own_account;
 mod realms;
 mod roles;
 mod user_jobs;

@@ -4,10 +4,7 @@ use keyraft_core::{
     Error,
     identity::audit::{changes::is_secret_name, stage::MAX_TEXT},
 };
-use keyraft_management::{
-    AdministrationExt as _,
-    revisions::{FieldChange, Revision, RevisionAuthor, RevisionNumber},
-};
+use keyraft_management::revisions::{FieldChange, Revision, RevisionAuthor, RevisionNumber};
 use keyraft_model::{DurationMs, EntityKind, UserId};
 
 use super::{
@@ -45,7 +42,7 @@ pub(super) struct LastEdit(pub(super) Option<Revision>);
 impl LastEdit {
     pub(super) async fn read(cx: &Context) -> Result<Self, Error> {
         let object = paths::object(&cx.route.path, &cx.path);
-        cx.core.admin().last_edit(&cx.actor, &cx.realm, &object).await.map(Self)
+        cx.admin.last_edit(&object).await.map(Self)
     }
 
     pub(super) fn number(&self) -> i64 {
@@ -87,7 +84,7 @@ pub(super) fn is_of_this_form(cx: &Context, revision: &Revision) -> bool {
 /// Returns the revision that the URL asks to revert, which must be an edit by this form in this realm.
 pub(super) async fn to_revert(cx: &Context) -> Result<Option<Revision>, Error> {
     let Some(id) = cx.query.get(REVERT) else { return Ok(None) };
-    let found = cx.core.admin().revision(&cx.actor, &cx.realm, id).await?;
+    let found = cx.admin.revision(id).await?;
     let found = found.filter(|revision| is_of_this_form(cx, revision) && !revision.changes.is_empty());
     found.ok_or(Error::NotFound(EntityKind::Revision)).map(Some)
 }
@@ -170,7 +167,7 @@ pub(super) async fn record(
     redirect: Option<(&str, &str)>,
 ) -> Result<(), Error> {
     if let Some(user) = &revision.user
-        && cx.core.user(&cx.realm, user).await?.is_none()
+        && cx.gateway.user(&cx.realm, user).await?.is_none()
     {
         // The revisions about a deleted user are gone, so this one must not identify the user either.
         let path = "users".to_owned();
@@ -191,7 +188,7 @@ pub(super) async fn record(
             revision.user = revision.user.or_else(|| user_of(&parameters));
         }
     }
-    cx.core.admin().record_revision(&cx.actor, &cx.realm, revision).await
+    cx.admin.record_revision(revision).await
 }
 
 /// Records a form that leads out of the realm. The creation of a realm starts the history of that realm's settings.
@@ -199,12 +196,12 @@ async fn record_elsewhere(cx: &Context, kind: Kind, revision: Revision, url: &st
     let console = cx.origin.console_path(&cx.principal().realm.settings);
     let name = url.strip_prefix(&console).and_then(|rest| paths::segments(rest).into_iter().next());
     if let Some(name) = name.filter(|_| kind == Kind::Action && cx.path.starts_with("realms/"))
-        && let Some(realm) = cx.core.realm(&name).await?
+        && let Some(realm) = cx.gateway.realm(&name).await?
     {
         let revision = Revision { path: "settings".to_owned(), ..revision };
-        return cx.core.admin().record_revision(&cx.actor_in_new(&realm).await?, &realm, revision).await;
+        return cx.admin_in_new(&realm).await?.record_revision(revision).await;
     }
-    cx.core.admin().record_revision(&cx.actor, &cx.realm, revision).await
+    cx.admin.record_revision(revision).await
 }
 
 #[cfg(test)]

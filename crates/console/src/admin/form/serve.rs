@@ -218,7 +218,7 @@ fn lockout_guard(cx: &Context) -> Option<Arc<LockoutGuard>> {
             allows_redirect: Box::new(allows_redirect),
             now: cx.now(),
         };
-        LockoutGuard::attach(&cx.core, &cx.actor, &cx.realm, rules)
+        cx.admin.guard_against_lockout(rules)
     })
 }
 

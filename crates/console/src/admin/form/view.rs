@@ -162,11 +162,11 @@ impl FieldView {
         let stored = value::get(&form.current, &self.field.key)
             .and_then(|value| value.get(0).unwrap_or(value).as_str());
         let note = match stored.filter(|text| vault_key(text).is_some()) {
-            Some(text) => match cx.core.vault.defect(&cx.realm.name, text) {
+            Some(text) => match cx.gateway.vault().defect(&cx.realm.name, text) {
                 Some(error) => format!("{error}."),
                 None => format!("It is read from the vault as {text}."),
             },
-            None if cx.core.vault.is_configured() => {
+            None if cx.gateway.vault().is_configured() => {
                 "To read it from the vault, type ${vault.key}.".to_owned()
             }
             None => return self,

@@ -2,10 +2,7 @@
 
 use std::collections::HashMap;
 
-use keyraft_management::{
-    AdministrationExt as _,
-    revisions::{FieldChange, Revision, RevisionAuthor},
-};
+use keyraft_management::revisions::{FieldChange, Revision, RevisionAuthor};
 use keyraft_model::{AdminEvent, RealmId, UnixMs, UserId};
 use keyraft_web::time::rfc3339;
 
@@ -72,7 +69,7 @@ impl Entry {
             local_time: cx.zone.at(event.time),
             sentence: author + " " + names::of_event(cx, event).await? + ".",
             notes: Vec::new(),
-            changes: cx.core.admin().changes_of_event(&cx.actor, &cx.realm, event).await?,
+            changes: cx.admin.changes_of_event(event).await?,
             meta: Text::from(format!("{origin} · {} · ", event.auth_details.ip_address))
                 + Text::id(&event.id),
         })
@@ -135,9 +132,9 @@ impl Authors {
             return Ok(name.clone());
         }
         let mut name = Text::from("The user ") + Text::id(&by.user_id);
-        if let Some(realm) = cx.core.realm_unless_closed(&by.realm_id).await?
+        if let Some(realm) = cx.gateway.realm_unless_closed(&by.realm_id).await?
             && cx.actor_in(&realm).await?.has(Permission::ViewUsers)
-            && let Some(record) = cx.core.user(&realm, &by.user_id).await?
+            && let Some(record) = cx.gateway.user(&realm, &by.user_id).await?
         {
             let username = record.user.username.clone();
             let realm = realm.name.clone();

@@ -138,12 +138,12 @@ async fn stored_name(cx: &Context, kind: &str, id: &str) -> Result<Option<(Strin
     Ok(match kind {
         _ if !may_view(cx, kind) => None,
         "user" => cx
-            .core
+            .gateway
             .user(realm, &id.into())
             .await?
             .map(|record| linked(&record.user.username, path!("users/{}", id))),
         "client" | "owner" => {
-            let view = cx.core.client_by_id(realm, &id.into()).await?;
+            let view = cx.gateway.client_by_id(realm, &id.into()).await?;
             view.map(|view| linked(&view.client.client_id, path!("clients/{}", id)))
         }
         "scope" => realm.scopes.get(id).map(|scope| linked(&scope.name, path!("client-scopes/{}", id))),

@@ -16,10 +16,7 @@ pub(super) mod webauthn_policy;
 
 pub use self::review::why_nobody_passes;
 use keyraft_core::RealmView;
-use keyraft_management::{
-    AdministrationExt as _,
-    flows::{FlowError, MoveDirection},
-};
+use keyraft_management::flows::{FlowError, MoveDirection};
 use keyraft_model::{EntityKind, Flow};
 
 use crate::admin::{history, prelude::*};
@@ -147,5 +144,5 @@ fn check_move(priorities: &[i64], index: usize, direction: MoveDirection) -> Res
 /// Saves fields of the realm. An update, unlike a patch, would reset the attributes that it omits.
 async fn patch_realm(cx: &Context, submission: &Submission) -> Result<(), Error> {
     let patch = keyraft_management::realms::RealmPatch(submission.input()?);
-    cx.core.admin().patch_realm(&cx.actor, &cx.realm, &patch).await.map(drop)
+    cx.admin.patch_realm(&patch).await.map(drop)
 }

@@ -2,7 +2,7 @@
 
 pub(super) mod preview;
 
-use keyraft_management::{AdministrationExt as _, branding_images::ImageInfo};
+use keyraft_management::branding_images::ImageInfo;
 use keyraft_model::{
     Attributes,
     branding::{
@@ -111,7 +111,7 @@ pub(super) async fn upload(cx: &Context, page: Page, back: &str) -> Result<Reply
         let file = submission.file("file").cloned().unwrap_or_default();
         let typed = submission.text(NAME_FIELD);
         let name = if typed.is_empty() { submission.file_name("file") } else { typed };
-        let image = cx.core.admin().upload_branding_image(&cx.actor, &cx.realm, name, &file).await?;
+        let image = cx.admin.upload_branding_image(name, &file).await?;
         // The script that uploads from within the form finds the new option by this parameter.
         let back = if cx.query.has("chooser") {
             back.to_owned() + &path!("?uploaded={}", image.id)

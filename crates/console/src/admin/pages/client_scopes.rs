@@ -1,6 +1,6 @@
 //! Client scopes, and the realm's choice of those that new clients get.
 
-use keyraft_management::{AdministrationExt as _, client_scopes::ScopeList, references::EntityNames};
+use keyraft_management::{client_scopes::ScopeList, references::EntityNames};
 use keyraft_model::{
     ClientScope, EntityKind, ScopeId,
     scope_attribute::{self, ALLOW_USER_DATA, ALWAYS_CONSENT, IS_PARAMETERIZED, REPEATABLE},
@@ -215,14 +215,14 @@ fn with_fields<'a>(cx: &Context, form: Form<'a>) -> Form<'a> {
             Field::attribute(scope_attribute::DISPLAY_ON_CONSENT_SCREEN),
             Field::attribute(scope_attribute::CONSENT_SCREEN_TEXT),
         ]);
-    if cx.core.features().parameterized_scopes { with_parameter_fields(cx, form) } else { form }
+    if cx.gateway.features().parameterized_scopes { with_parameter_fields(cx, form) } else { form }
 }
 
 fn with_parameter_fields<'a>(cx: &Context, form: Form<'a>) -> Form<'a> {
     form.heading("Parameter").fields([
         Field::attribute(IS_PARAMETERIZED),
         Field::attribute(scope_attribute::PARAMETER_TYPE)
-            .choices(scope_parameters::types(cx.core.features()).map(|(name, _)| name)),
+            .choices(scope_parameters::types(cx.gateway.features()).map(|(name, _)| name)),
         Field::attribute(scope_attribute::PARAMETER_PATTERN),
         Field::attribute(REPEATABLE).three_way(["As the type says", "Yes", "No"]),
         Field::attribute(ALWAYS_CONSENT),
@@ -240,7 +240,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         .initial(json!({"protocol": OPENID_CONNECT}))
         .cancel(cx.link("Cancel", "client-scopes"));
     form.serve(&cx, page, async |submission| {
-        let scope = cx.core.admin().create_client_scope(&cx.actor, &cx.realm, &submission.input()?).await?;
+        let scope = cx.admin.create_client_scope(&submission.input()?).await?;
         Ok(cx.done(&scope_path(&scope), format!("The client scope {} is created.", scope.name)))
     })
     .await
@@ -254,7 +254,7 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     let uses =
         used_by::sentence(&cx, Ok(EntityNames::of_client_scope(&scope.name).with_ids([&scope.id]))).await;
     form.serve(&cx, frame(&cx, scope).with_all(uses), async |submission| {
-        cx.core.admin().update_client_scope(&cx.actor, &cx.realm, &scope.id, &submission.input()?).await?;
+        cx.admin.update_client_scope(&scope.id, &submission.input()?).await?;
         Ok(cx.saved())
     })
     .await
@@ -288,12 +288,13 @@ async fn assign(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let wanted = chosen(&submission.body);
         if let Some(list) = current.filter(|_| wanted != current) {
-            cx.core.admin().remove_realm_scope(&cx.actor, &cx.realm, &scope.id, list).await?;
+            cx.admin.remove_realm_scope(&scope.id, list).await?;
         }
         if let Some(list) = wanted.filter(|_| wanted != current) {
             // The request's view of the realm still has the scope on its old list.
-            let realm = cx.core.realm_by_id(&cx.realm.id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
-            cx.core.admin().add_realm_scope(&cx.actor, &realm, &scope.id, list).await?;
+            let realm =
+                cx.gateway.realm_by_id(&cx.realm.id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+            cx.admin.with_realm(&realm).add_realm_scope(&scope.id, list).await?;
         }
         let state = value_and_label(wanted).1.to_lowercase();
         Ok(cx.done("client-scopes", format!("For new clients, {} is now {state}.", scope.name)))
@@ -314,7 +315,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         .consequence("Requests that still name it in the scope parameter are refused.")
         .cancel(cx.link("Keep it", &scope_path(scope)));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().delete_client_scope(&cx.actor, &cx.realm, &scope.id).await?;
+        cx.admin.delete_client_scope(&scope.id).await?;
         Ok(cx.done("client-scopes", format!("The client scope {} is deleted.", scope.name)))
     })
     .await

@@ -23,7 +23,6 @@ mod urls;
 use keyraft_cluster::session::SessionKind;
 use keyraft_core::ClientView;
 use keyraft_management::{
-    AdministrationExt as _,
     clients::{ClientSearch, VisibleClient, deleted::RETENTION_DAYS, is_built_in},
     session_lists::SessionCount,
 };
@@ -108,7 +107,7 @@ fn title(client: &Client) -> &str {
 
 /// Whether the client holds admin roles, which makes it read-only.
 async fn is_management(cx: &Context, client: &Client) -> Result<bool, Error> {
-    cx.core.is_management(&cx.realm, &client.id).await
+    cx.gateway.is_management(&cx.realm, &client.id).await
 }
 
 pub(super) async fn count_sessions(
@@ -116,7 +115,7 @@ pub(super) async fn count_sessions(
     client: &Client,
     kind: SessionKind,
 ) -> Result<SessionCount, Error> {
-    cx.core.admin().count_client_sessions_quickly(&cx.actor, &cx.realm, &client.id, kind).await
+    cx.admin.count_client_sessions_quickly(&client.id, kind).await
 }
 
 /// The head and tabs of a client's pages.
@@ -126,8 +125,8 @@ pub(super) async fn frame(cx: &Context, view: &ClientView) -> Result<Page, Error
     let is_oidc = client.is_openid_connect();
     let is_management = is_management(cx, client).await?;
     // Sessions that are only in the database would have to be read to be counted.
-    let is_cheap = cx.has(Permission::ViewRealm)
-        && cx.core.admin().count_realm_sessions(&cx.actor, &cx.realm, SessionKind::Online).await?.is_exact;
+    let is_cheap =
+        cx.has(Permission::ViewRealm) && cx.admin.count_realm_sessions(SessionKind::Online).await?.is_exact;
     let sessions =
         if is_cheap { Some(count_sessions(cx, client, SessionKind::Online).await?.count) } else { None };
     let lede = match sessions {
@@ -211,11 +210,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     }
     let paging = Paging::of(&cx);
     let search = cx.search().map_or(ClientSearch::All, ClientSearch::Containing);
-    let clients = cx
-        .core
-        .admin()
-        .search_clients(&cx.actor, &cx.realm, search, paging.offset(), Some(Paging::LIMIT))
-        .await?;
+    let clients = cx.admin.search_clients(search, paging.offset(), Some(Paging::LIMIT)).await?;
     let (clients, pager) = paging.queried(&cx, clients);
     let row = |visible: &VisibleClient| {
         let client = &visible.client;
@@ -294,7 +289,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         .fold(Form::destructive(format!("Delete {name}")), Form::consequence)
         .cancel(cx.link("Keep it", &client_path(client, "")));
     form.serve(&cx, subpage(&cx, client, "Delete", format!("Delete {name}?")), async |_| {
-        cx.core.admin().delete_client(&cx.actor, &cx.realm, &view).await?;
+        cx.admin.delete_client(&view).await?;
         Ok(cx.done("clients", format!("The client {name} is deleted.")))
     })
     .await
@@ -321,7 +316,7 @@ async fn service_account(cx: Context) -> Result<Page, Error> {
             Text::from("This client has no service account. Turn it on under ") + credentials + ".";
         return Ok(page.with(Paragraph::new(sentence)));
     }
-    let Some(account) = cx.core.service_account(&cx.realm, &client.id).await? else {
+    let Some(account) = cx.gateway.service_account(&cx.realm, &client.id).await? else {
         let sentence = "The service account was deleted. Save any change of the client to get a new one.";
         return Ok(page.with(Notice::error(sentence)));
     };

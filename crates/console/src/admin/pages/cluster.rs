@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use askama::Template;
 use keyraft_cluster::{Node, RaftRole, Status};
 use keyraft_core::identity::actor::Actor;
-use keyraft_management::AdministrationExt as _;
 use keyraft_realm::admin_roles::{MASTER, Principal};
 
 use crate::admin::{prelude::*, ui::number};
@@ -43,7 +42,7 @@ struct Meter {
 
 async fn show(cx: Context) -> Result<Page, Error> {
     let master = &cx.principal().realm;
-    let status = cx.core.admin().cluster_status(&cx.actor_in(master).await?, master).await?;
+    let status = cx.admin_in(master).await?.cluster_status().await?;
     let page = match &status {
         Some(status) => with_members(Page::new("Cluster", &status.summary), status),
         None => Page::new("Cluster", "This node is alone. You can lose 0.")
@@ -115,7 +114,7 @@ fn row(node: &Node) -> Row {
 
 /// The memory of the sessions and the other replicated state, against its limit.
 fn memory(cx: &Context) -> Section {
-    let health = cx.core.cluster.health();
+    let health = cx.gateway.state_health();
     let mebibytes = |bytes: u64| number(bytes.div_ceil(1 << 20));
     let sentence = match health.limit {
         0 => format!("{} MiB are in use.", mebibytes(health.bytes)),
@@ -132,7 +131,7 @@ fn memory(cx: &Context) -> Section {
 }
 
 fn maps(cx: &Context) -> Folded {
-    let rows = cx.core.cluster.map_usage().into_iter().map(|map| {
+    let rows = cx.gateway.map_usage().into_iter().map(|map| {
         Row::new(Text::code(map.name))
             .cell(number(map.entries))
             .cell(number(map.bytes.div_ceil(1024)) + " KiB")
@@ -142,8 +141,8 @@ fn maps(cx: &Context) -> Folded {
 }
 
 fn this_node(cx: &Context) -> Section {
-    let metrics = cx.core.cluster.metrics();
-    let database = if cx.core.store.is_healthy() {
+    let metrics = cx.gateway.cluster_metrics();
+    let database = if cx.gateway.is_database_healthy() {
         Text::state(State::On, "Reachable")
     } else {
         Text::state(State::Failed, "Not reachable")

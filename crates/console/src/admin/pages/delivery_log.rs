@@ -1,9 +1,6 @@
 //! The delivery log of a webhook or a provisioned application: its messages, and resending them.
 
-use keyraft_management::{
-    AdministrationExt as _,
-    webhooks::{DeliveryAttempt, MessageState, Outbox, WebhookMessage},
-};
+use keyraft_management::webhooks::{DeliveryAttempt, MessageState, Outbox, WebhookMessage};
 
 use super::{clients::provisioning, webhooks};
 use crate::admin::prelude::*;
@@ -45,8 +42,7 @@ impl Log {
 
     /// Counts the pending and the failed messages.
     pub(super) async fn backlog(&self, cx: &Context) -> Result<(i64, i64), Error> {
-        let admin = cx.core.admin();
-        let count_in = |state| admin.count_webhook_messages(&cx.actor, &cx.realm, &self.outbox, state);
+        let count_in = |state| cx.admin.count_webhook_messages(&self.outbox, state);
         Ok((count_in(MessageState::Pending).await?, count_in(MessageState::Failed).await?))
     }
 
@@ -98,8 +94,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let state = cx.query.get("state").and_then(MessageState::from_name);
     let [first, max] =
         [paging.offset(), Paging::LIMIT].map(|rows| usize::try_from(rows).unwrap_or(usize::MAX));
-    let found =
-        cx.core.admin().list_webhook_messages(&cx.actor, &cx.realm, &log.outbox, state, first, max).await?;
+    let found = cx.admin.list_webhook_messages(&log.outbox, state, first, max).await?;
     let (found, pager) = paging.queried(&cx, found);
     let facets = [("", "All"), ("pending", "Pending"), ("delivered", "Delivered"), ("failed", "Failed")];
     let columns = [
@@ -122,7 +117,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
 }
 
 async fn read(cx: &Context, log: &Log) -> Result<WebhookMessage, Error> {
-    cx.core.admin().webhook_message(&cx.actor, &cx.realm, &log.outbox, cx.parameter("message-id")).await
+    cx.admin.webhook_message(&log.outbox, cx.parameter("message-id")).await
 }
 
 async fn show(cx: Context) -> Result<Page, Error> {
@@ -162,7 +157,7 @@ async fn resend(cx: Context) -> Result<Reply, Error> {
         })
         .cancel(cx.link("Cancel", &path));
     form.serve(&cx, log.page(&cx, "Resend message", "Send this message again?"), async |_| {
-        cx.core.admin().resend_webhook_message(&cx.actor, &cx.realm, &log.outbox, &message.id).await?;
+        cx.admin.resend_webhook_message(&log.outbox, &message.id).await?;
         Ok(cx.done(&path, "The message is queued."))
     })
     .await
@@ -176,8 +171,7 @@ async fn resend_failed(cx: Context) -> Result<Reply, Error> {
         .consequence(count(failed, "message gets", "messages get") + " a new series of attempts.")
         .cancel(cx.link("Cancel", &path));
     form.serve(&cx, log.page(&cx, "Resend failed messages", "Send all failed messages again?"), async |_| {
-        let queued =
-            cx.core.admin().resend_failed_webhook_messages(&cx.actor, &cx.realm, &log.outbox).await?;
+        let queued = cx.admin.resend_failed_webhook_messages(&log.outbox).await?;
         Ok(cx.done(&path, count(queued, "message is", "messages are") + " queued."))
     })
     .await

@@ -6,7 +6,7 @@ pub(super) mod types;
 pub(super) mod usage;
 
 use keyraft_core::services::events::{StoredEvent, represent};
-use keyraft_management::{AdministrationExt as _, events::activity::MAX_COUNTED};
+use keyraft_management::events::activity::MAX_COUNTED;
 use keyraft_model::{AdminEvent, EntityKind, EventType, UnixMs};
 
 use super::refusals::{self, causes};
@@ -138,7 +138,7 @@ async fn user_lede(cx: &Context) -> Result<String, Error> {
     if !is_stored(cx, EventType::Login) || !is_stored(cx, EventType::LoginError) {
         return Ok("This realm stores only some types of user events.".to_owned());
     }
-    let activity = cx.core.admin().sign_in_activity(&cx.actor, &cx.realm, 1).await?;
+    let activity = cx.admin.sign_in_activity(1).await?;
     let period = if activity.is_complete {
         "in the last hour".to_owned()
     } else {
@@ -154,7 +154,7 @@ async fn user_events(cx: Context) -> Result<Page, Error> {
     let (filter, kinds) = filter::of_user_events(&cx).await?;
     let notice = filter::scan_notice(&filter);
     let (first, max) = page_range(paging)?;
-    let events = cx.core.admin().list_events(&cx.actor, &cx.realm, filter, &kinds, first, max).await?;
+    let events = cx.admin.list_events(filter, &kinds, first, max).await?;
     let (events, pager) = paging.queried(&cx, events);
     let mut names = Names::new(&cx);
     let mut rows = Vec::new();
@@ -175,7 +175,7 @@ async fn admin_events(cx: Context) -> Result<Page, Error> {
     let paging = Paging::of(&cx);
     let filter = filter::of_admin_events(&cx).await?;
     let (first, max) = page_range(paging)?;
-    let events = cx.core.admin().list_admin_events(&cx.actor, &cx.realm, &filter, first, max).await?;
+    let events = cx.admin.list_admin_events(&filter, first, max).await?;
     let (events, pager) = paging.queried(&cx, events);
     let mut names = Names::new(&cx);
     let mut rows = Vec::new();
@@ -200,7 +200,7 @@ fn filtering(cx: &Context, log: Log, name: &str, value: Option<&str>) -> Option<
 }
 
 async fn user_event(cx: Context) -> Result<Page, Error> {
-    let found = cx.core.admin().find_event(&cx.actor, &cx.realm, cx.parameter("event-id")).await?;
+    let found = cx.admin.find_event(cx.parameter("event-id")).await?;
     let stored = found.ok_or(Error::NotFound(EntityKind::Event))?;
     let event = &stored.event;
     let sentence = Names::new(&cx).user_event(&stored.event).await?;
@@ -221,7 +221,7 @@ async fn user_event(cx: Context) -> Result<Page, Error> {
     let facts = event.details.iter().fold(facts, |facts, (name, value)| facts.with(name, value));
     Ok(Page::new(
         "User event",
-        format!("{} at {}.", types::label(&event.kind), cx.zone.at(event.time).second()),
+        format!("{} at {}.", types::label(event.kind.as_str()), cx.zone.at(event.time).second()),
     )
     .crumb(cx.link("Events", "events"))
     .with(Paragraph::new(sentence))
@@ -231,7 +231,7 @@ async fn user_event(cx: Context) -> Result<Page, Error> {
 }
 
 async fn admin_event(cx: Context) -> Result<Page, Error> {
-    let found = cx.core.admin().find_admin_event(&cx.actor, &cx.realm, cx.parameter("event-id")).await?;
+    let found = cx.admin.find_admin_event(cx.parameter("event-id")).await?;
     let event = found.ok_or(Error::NotFound(EntityKind::Event))?;
     let by = &event.auth_details;
     let sentence = Names::new(&cx).admin_event(&event).await?;
@@ -248,7 +248,7 @@ async fn admin_event(cx: Context) -> Result<Page, Error> {
         let value = serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
         Section::new("Representation").with(Code::json("the representation", &value))
     });
-    let changes = cx.core.admin().changes_of_event(&cx.actor, &cx.realm, &event).await?;
+    let changes = cx.admin.changes_of_event(&event).await?;
     let changes = (!changes.is_empty()).then(|| Section::new("Before and after").with(Changes { changes }));
     let lede =
         format!("{} {} at {}.", event.operation_type, event.resource_type, cx.zone.at(event.time).second());
@@ -268,7 +268,9 @@ fn user_csv(events: &[StoredEvent]) -> String {
         let time = keyraft_web::time::rfc3339(event.time);
         let details = json!(event.details).to_string();
         let optional = optional.map(|text| text.as_deref().unwrap_or_default());
-        csv::line([id.as_str(), &time, &event.kind].into_iter().chain(optional).chain([details.as_str()]))
+        csv::line(
+            [id.as_str(), &time, event.kind.as_str()].into_iter().chain(optional).chain([details.as_str()]),
+        )
     };
     std::iter::once(csv::line(header)).chain(events.iter().map(line)).collect()
 }
@@ -315,10 +317,10 @@ async fn export(cx: Context, log: Log) -> Result<Reply, Error> {
     form.serve(&cx, page, async |_| {
         let body = if log == Log::User {
             let (filter, kinds) = filter::of_user_events(&cx).await?;
-            user_csv(&cx.core.admin().list_events(&cx.actor, &cx.realm, filter, &kinds, 0, MAX_EVENTS).await?)
+            user_csv(&cx.admin.list_events(filter, &kinds, 0, MAX_EVENTS).await?)
         } else {
             let filter = filter::of_admin_events(&cx).await?;
-            admin_csv(&cx.core.admin().list_admin_events(&cx.actor, &cx.realm, &filter, 0, MAX_EVENTS).await?)
+            admin_csv(&cx.admin.list_admin_events(&filter, 0, MAX_EVENTS).await?)
         };
         Ok(Reply::download(&format!("{}-{}.csv", cx.realm.name, log.api()), "text/csv; charset=utf-8", body))
     })
@@ -334,8 +336,8 @@ async fn clear(cx: Context, log: Log) -> Result<Reply, Error> {
         .cancel(cx.link("Keep them", log.path()));
     form.serve(&cx, page, async |_| {
         match log {
-            Log::User => cx.core.admin().clear_events(&cx.actor, &cx.realm).await?,
-            Log::Admin => cx.core.admin().clear_admin_events(&cx.actor, &cx.realm).await?,
+            Log::User => cx.admin.clear_events().await?,
+            Log::Admin => cx.admin.clear_admin_events().await?,
         }
         Ok(cx.done(log.path(), format!("All {} are deleted.", log.name())))
     })

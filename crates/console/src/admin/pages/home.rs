@@ -8,7 +8,7 @@ mod unknown_settings;
 mod unusable;
 
 use keyraft_cluster::session::SessionKind;
-use keyraft_management::{AdministrationExt as _, events::AdminFilter};
+use keyraft_management::events::AdminFilter;
 use keyraft_realm::admin_roles::MASTER;
 
 use super::{events::Names, organizations, sessions};
@@ -26,7 +26,7 @@ pub(super) fn routes() -> Vec<Route> {
 async fn show(cx: Context) -> Result<Page, Error> {
     let mut online = None;
     if cx.has(Permission::ViewRealm) {
-        online = Some(cx.core.admin().count_realm_sessions(&cx.actor, &cx.realm, SessionKind::Online).await?);
+        online = Some(cx.admin.count_realm_sessions(SessionKind::Online).await?);
     }
     let mut findings = attention::findings(&cx).await?;
     findings.extend(organizations::self_service::findings(&cx));
@@ -72,8 +72,7 @@ async fn latest_changes(cx: &Context) -> Result<Section, Error> {
         return Ok(section.with(history::latest(cx, FEW).await?));
     }
     let section = section.action(cx.link("All changes", "events/admin"));
-    let events =
-        cx.core.admin().list_admin_events(&cx.actor, &cx.realm, &AdminFilter::default(), 0, FEW).await?;
+    let events = cx.admin.list_admin_events(&AdminFilter::default(), 0, FEW).await?;
     let mut names = Names::new(cx);
     let mut rows = Vec::new();
     for event in &events {

@@ -1,6 +1,6 @@
 //! Hooks: their list, settings, secrets and test calls.
 
-use keyraft_management::{AdministrationExt as _, references::EntityNames};
+use keyraft_management::references::EntityNames;
 use keyraft_model::HookKind;
 use keyraft_realm::{
     endpoints::{self, SignedEndpoint as _},
@@ -150,7 +150,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         .fields(fields())
         .cancel(cx.link("Cancel", "hooks"));
     form.serve(&cx, page, async |submission| {
-        let created = cx.core.admin().create_hook(&cx.actor, &cx.realm, &submission.input()?).await?;
+        let created = cx.admin.create_hook(&submission.input()?).await?;
         Ok(secret_page(&cx, &created, &created.secrets.current))
     })
     .await
@@ -163,7 +163,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
         frame(&cx, hook).with(Paragraph::new(uses.unwrap_or_else(|| wording(hook.kind).next_step.into())));
     let form = Form::edit(hook.representation()).fields(fields());
     form.serve(&cx, page, async |submission| {
-        cx.core.admin().update_hook(&cx.actor, &cx.realm, &hook.name, &submission.input()?).await?;
+        cx.admin.update_hook(&hook.name, &submission.input()?).await?;
         Ok(cx.saved())
     })
     .await
@@ -173,11 +173,7 @@ async fn rotate(cx: Context) -> Result<Reply, Error> {
     let hook = find(&cx)?;
     let form = signing_secrets::rotation_form(cx.link("Cancel", &page_of(hook)));
     form.serve(&cx, below(&cx, hook, "Rotate secret", "Replace the signing secret."), async |submission| {
-        let secret = cx
-            .core
-            .admin()
-            .rotate_hook_secret(&cx.actor, &cx.realm, &hook.name, &submission.input()?)
-            .await?;
+        let secret = cx.admin.rotate_hook_secret(&hook.name, &submission.input()?).await?;
         Ok(secret_page(&cx, hook, &secret))
     })
     .await
@@ -192,7 +188,7 @@ async fn send_test(cx: Context) -> Result<Reply, Error> {
         )
         .cancel(cx.link("Cancel", &page_of(hook)));
     form.serve(&cx, below(&cx, hook, "Test hook", "Call this hook now?"), async |_| {
-        let test = cx.core.admin().test_hook(&cx.actor, &cx.realm, &hook.name).await?;
+        let test = cx.admin.test_hook(&hook.name).await?;
         let ms = number(test.duration.as_millis());
         Ok(match test.error {
             None => cx.done(&page_of(hook), format!("The hook answered in {ms} ms.")),
@@ -212,7 +208,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         .consequence("Its secret is deleted. A hook that is in use cannot be deleted.")
         .cancel(cx.link("Keep it", &page_of(hook)));
     form.serve(&cx, below(&cx, hook, "Delete hook", &format!("Delete the hook {name}?")), async |_| {
-        cx.core.admin().delete_hook(&cx.actor, &cx.realm, name).await?;
+        cx.admin.delete_hook(name).await?;
         Ok(cx.done("hooks", format!("The hook {name} is deleted.")))
     })
     .await

@@ -12,10 +12,7 @@ use keyraft_core::{
     broker::{defects, mappers::mappers_of},
     identity::fine_grained::ProtectedEntity,
 };
-use keyraft_management::{
-    AdministrationExt as _,
-    identity_providers::{self as providers, connection::signs_in},
-};
+use keyraft_management::identity_providers::{self as providers, connection::signs_in};
 use keyraft_model::{
     EntityKind, IdentityProvider, ListKey, Setting, secrets::MASKED, setting::broker_config, text,
 };
@@ -231,11 +228,7 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     };
     form.serve(&cx, page, async |submission| {
         let input = submission.input()?;
-        cx.core
-            .admin()
-            .update_identity_provider(&cx.actor, &cx.realm, &idp.alias, &input)
-            .await
-            .map_err(at_field)?;
+        cx.admin.update_identity_provider(&idp.alias, &input).await.map_err(at_field)?;
         Ok(cx.saved())
     })
     .await
@@ -251,7 +244,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
     let page = Page::new(&idp.alias, format!("Delete the identity provider {}?", idp.alias))
         .crumb(cx.link("Identity providers", PATH));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().delete_identity_provider(&cx.actor, &cx.realm, &idp.alias).await?;
+        cx.admin.delete_identity_provider(&idp.alias).await?;
         Ok(cx.done(PATH, format!("The identity provider {} is deleted.", idp.alias)))
     })
     .await

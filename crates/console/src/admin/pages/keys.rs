@@ -3,7 +3,6 @@
 pub(super) mod components;
 mod rotation;
 
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Component, EntityKind, Setting, UnixMs, component::KEY_PROVIDER, setting::key_config};
 use keyraft_realm::keys::{JAVA_KEYSTORE, RealmKey};
 
@@ -50,7 +49,7 @@ async fn reload(cx: Context) -> Result<Reply, Error> {
         .consequence("If it is another key, the tokens that the old one signed are refused.")
         .cancel(cx.link("Cancel", PROVIDERS.list));
     form.serve(&cx, page, async |submission| {
-        cx.core.admin().update_component(&cx.actor, &cx.realm, &component.id, &submission.input()?).await?;
+        cx.admin.update_component(&component.id, &submission.input()?).await?;
         Ok(cx.done(PROVIDERS.list, format!("The key of {name} is reloaded.")))
     })
     .await

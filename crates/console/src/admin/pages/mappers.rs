@@ -1,6 +1,6 @@
 //! The protocol mappers of a client or a client scope.
 
-use keyraft_management::{AdministrationExt as _, mappers::MapperOwner};
+use keyraft_management::mappers::MapperOwner;
 use keyraft_model::{EntityKind, ProtocolMapper, Setting, setting::mapper_config, text};
 use keyraft_oidc::mappers::catalog;
 use keyraft_realm::{
@@ -69,7 +69,7 @@ impl Owner {
             path: path!("clients/{}", client.id),
             mappers: client.protocol_mappers.clone(),
             protocol: client.protocol.as_deref().unwrap_or(OPENID_CONNECT).to_owned(),
-            is_read_only: cx.core.is_management(&cx.realm, &client.id).await?,
+            is_read_only: cx.gateway.is_management(&cx.realm, &client.id).await?,
         })
     }
 
@@ -248,8 +248,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
     let page = owner.page(&cx, &format!("Add mapper: {}", kind.name), kind.help);
     with_config(form, kind, false)
         .serve(&cx, page, async |submission| {
-            let id =
-                cx.core.admin().add_mapper(&cx.actor, &cx.realm, &owner.id, &submission.input()?).await?;
+            let id = cx.admin.add_mapper(&owner.id, &submission.input()?).await?;
             Ok(cx.done(&owner.mapper_path(&id), format!("The mapper {} is added.", submission.text("name"))))
         })
         .await
@@ -284,10 +283,7 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     // `management` refuses to change a mapper of an unknown type.
     let form = form.read_only(owner.is_read_only || registry::type_of(cx.realm.scripts, &mapper).is_none());
     form.serve(&cx, frame(&cx, &owner, &mapper), async |submission| {
-        cx.core
-            .admin()
-            .update_mapper(&cx.actor, &cx.realm, &owner.id, &mapper.id, &submission.input()?)
-            .await?;
+        cx.admin.update_mapper(&owner.id, &mapper.id, &submission.input()?).await?;
         Ok(cx.saved())
     })
     .await
@@ -308,7 +304,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Keep it", &owner.mapper_path(&mapper.id)));
     let page = owner.page(&cx, name, format!("Delete the mapper {name} of {}?", owner.name));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().remove_mapper(&cx.actor, &cx.realm, &owner.id, &mapper.id).await?;
+        cx.admin.remove_mapper(&owner.id, &mapper.id).await?;
         Ok(cx.done(&owner.list_path(), format!("The mapper {name} is deleted.")))
     })
     .await

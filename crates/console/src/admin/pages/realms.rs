@@ -6,14 +6,12 @@ mod report;
 mod transfer;
 
 use keyraft_management::{
-    AdministrationExt as _,
     lists::RealmSummary,
     realms::RealmDocument,
     recommended::{self, Recommendation},
 };
 use keyraft_model::{Conflict, Realm, text};
 use keyraft_realm::admin_roles::MASTER;
-use keyraft_transfer::Transfer;
 use keyraft_web::body::BodyLimit;
 
 use crate::admin::prelude::*;
@@ -56,7 +54,7 @@ pub(super) fn routes() -> Vec<Route> {
 async fn administered(cx: &Context) -> Result<Vec<RealmSummary>, Error> {
     let home = &cx.principal().realm;
     if home.name == MASTER {
-        Ok(cx.core.admin().list_realms(&cx.actor).await?.into_iter().flatten().collect())
+        Ok(cx.admin.list_realms().await?.into_iter().flatten().collect())
     } else {
         Ok(vec![RealmSummary::from(&*home.settings)])
     }
@@ -141,12 +139,11 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", "realms"));
     form.serve(&cx, page, async |submission| {
         let document = RealmDocument(submission.input()?);
-        let name = Transfer::new(&cx.core).create_realm(&cx.actor, document).await.map_err(at_name)?.realm;
+        let name = cx.gateway.create_realm(&cx.admin, document).await.map_err(at_name)?.realm;
         if submission.body["attributes"][keyraft_model::realm_attribute::OFFER_RECOVERY_CODES.key] == "true"
-            && let Some(realm) = cx.core.realm(&name).await?
+            && let Some(realm) = cx.gateway.realm(&name).await?
         {
-            super::settings::login::accept_recovery_codes(&cx, &cx.actor_in_new(&realm).await?, &realm)
-                .await?;
+            super::settings::login::accept_recovery_codes(&cx.admin_in_new(&realm).await?).await?;
         }
         Ok(Reply::Done { url: cx.url_in(&name, "home"), message: format!("The realm {name} is created.") })
     })

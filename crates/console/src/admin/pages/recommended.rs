@@ -1,7 +1,6 @@
 //! The page that applies the recommended settings which a realm lacks, and its offer on the home page.
 
 use keyraft_management::{
-    AdministrationExt as _,
     realms::RealmPatch,
     recommended::{self, Recommendation},
     revisions::FieldChange,
@@ -63,9 +62,9 @@ async fn apply(cx: Context) -> Result<Reply, Error> {
             return Ok(cx.done("home", "Nothing was changed."));
         }
 
-        cx.core.admin().patch_realm(&cx.actor, &cx.realm, &RealmPatch(patch(&submission.body))).await?;
+        cx.admin.patch_realm(&RealmPatch(patch(&submission.body))).await?;
         if applied.contains(&Recommendation::RecoveryCodes) {
-            accept_recovery_codes(&cx, &cx.actor, &cx.realm).await?;
+            accept_recovery_codes(&cx.admin).await?;
         }
         Ok(cx.done("home", format!("Applied: {}.", recommended::labels(&applied))))
     })
@@ -119,12 +118,12 @@ async fn refused_tools(cx: &Context) -> Result<Option<String>, Error> {
         return Ok(Some("You may not view which clients lack it.".to_owned()));
     }
 
-    if cx.core.has_admin_policies(&cx.realm).await? {
+    if cx.gateway.has_admin_policies(&cx.realm).await? {
         let warning = "This would stop any tool that has fine-grained permissions and lacks that scope.";
         return Ok(Some(warning.to_owned()));
     }
 
-    let mut refused = cx.core.admin().list_refused_admin_clients(&cx.actor, &cx.realm).await?;
+    let mut refused = cx.admin.list_refused_admin_clients().await?;
     refused.retain(|client| client.is_administrator);
     let Some(first) = refused.first() else { return Ok(None) };
     Ok(Some(format!(

@@ -8,7 +8,6 @@ use keyraft_core::{
     services::events::refusals::{MAX_AGE, MAX_FOUND},
 };
 use keyraft_management::{
-    AdministrationExt as _,
     events::refusals::{MAX_SCANNED, RefusalSearch, Refusals, STORED_DAYS},
     users::UserQuery,
 };
@@ -57,11 +56,11 @@ pub(super) fn search_path(text: &str) -> String {
 
 /// The users with this username or email address whom the caller may view.
 async fn users_named(cx: &Context, name: &str) -> Result<Vec<User>, Error> {
-    let named = cx.core.find_stored_user(&cx.realm, name).await?.filter(|record| cx.may_view(record));
+    let named = cx.gateway.find_stored_user(&cx.realm, name).await?.filter(|record| cx.may_view(record));
     let mut users: Vec<User> = named.iter().map(|record| record.user.clone()).collect();
     if name.contains('@') && cx.may(Permission::ViewUsers, AdminResource::AllUsers) {
         let query = UserQuery { email: Some(name.to_owned()), exact: Some(true), ..UserQuery::default() };
-        users.extend(cx.core.admin().list_users(&cx.actor, &cx.realm, &query, 0, Some(MAX_USERS)).await?);
+        users.extend(cx.admin.list_users(&query, 0, Some(MAX_USERS)).await?);
     }
     Ok(users)
 }
@@ -72,13 +71,13 @@ pub(super) async fn search(cx: &Context, text: &str, within: RefusalSearch<'_>) 
     let name = Some(text).filter(|text| !text.is_empty());
     let users = if name.is_some() { users_named(cx, text).await? } else { Vec::new() };
     let search = RefusalSearch { error_id: error_id.as_deref(), name, users: &users, ..within };
-    cx.core.admin().find_refusals(&cx.actor, &cx.realm, search).await
+    cx.admin.find_refusals(search).await
 }
 
 /// A link to the same search in the realm that the error id belongs to.
 pub(super) async fn elsewhere(cx: &Context, refusals: &Refusals, text: &str) -> Result<Option<Link>, Error> {
     let Some(id) = &refusals.other_realm else { return Ok(None) };
-    Ok(cx.core.realm_unless_closed(id).await?.map(|realm| {
+    Ok(cx.gateway.realm_unless_closed(id).await?.map(|realm| {
         let label = format!("This error id belongs to the realm {}.", realm.name);
         Link::to(label, cx.url_in(&realm.name, &search_path(text)))
     }))
@@ -98,7 +97,7 @@ pub(super) async fn explain(cx: &Context, rows: Rows, refusal: &Event, facts: Te
 /// Whether the refused user is known to have no password.
 async fn lacks_password(cx: &Context, refusal: &Event) -> bool {
     let Some(id) = refusal.user_id.as_deref() else { return false };
-    let held = cx.core.list_credentials(&cx.actor, &cx.realm, &id.into()).await;
+    let held = cx.admin.list_credentials(&id.into()).await;
     held.is_ok_and(|held| held.iter().all(|credential| credential.kind != credential_type::PASSWORD))
 }
 
@@ -190,7 +189,7 @@ async fn section(cx: &Context, search: RefusalSearch<'_>, all: &str) -> Result<O
     if cx.posted.is_some() || !may_view(cx) {
         return Ok(None);
     }
-    let refusals = cx.core.admin().find_refusals(&cx.actor, &cx.realm, search).await?;
+    let refusals = cx.admin.find_refusals(search).await?;
     if refusals.found.is_empty() {
         return Ok(None);
     }

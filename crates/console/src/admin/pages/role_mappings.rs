@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use keyraft_core::{ClientView, RolesOf, UserRecord, identity::actor::AdminResource};
-use keyraft_management::{AdministrationExt as _, admin_protections::embedded, role_lists::RoleList};
+use keyraft_management::{admin_protections::embedded, role_lists::RoleList};
 use keyraft_model::{
     ClientScope, ClientUuid, Group, GroupId, Role, RoleId, ScopeId, UserId, text,
     user::{GrantEnd, UserGrant},
@@ -193,7 +193,7 @@ fn by_container<'a>(roles: &[&'a Role]) -> BTreeMap<Option<&'a ClientUuid>, Vec<
 /// The `clientId` of each role's client.
 async fn client_names(cx: &Context, roles: &[&Role]) -> Result<HashMap<ClientUuid, String>, Error> {
     let clients: Vec<_> = roles.iter().filter_map(|role| role.client.clone()).collect();
-    cx.core.client_ids(&cx.realm, clients).await
+    cx.gateway.client_ids(&cx.realm, clients).await
 }
 
 fn container_name<'a>(clients: &'a HashMap<ClientUuid, String>, role: &Role) -> &'a str {
@@ -304,7 +304,7 @@ async fn show(cx: &Context, page: Page, holder: Holder) -> Result<Page, Error> {
 async fn assign(cx: &Context, page: Page, holder: Holder) -> Result<Reply, Error> {
     let client = match cx.query.filled("client") {
         Some(client_id) => {
-            Some(cx.core.client(&cx.realm, client_id.trim()).await?.map(|view| view.client.id.clone()))
+            Some(cx.gateway.client(&cx.realm, client_id.trim()).await?.map(|view| view.client.id.clone()))
         }
         None => None,
     };
@@ -356,11 +356,11 @@ async fn assign(cx: &Context, page: Page, holder: Holder) -> Result<Reply, Error
         if let until @ Some(_) = end_dates::chosen(cx, &submission.body)? {
             let record = cx.user().await?;
             for grant in roles.iter().map(|role| UserGrant::Role(role.id.clone())) {
-                cx.core.admin().set_end_date(&cx.actor, &cx.realm, &record, Some(&grant), until).await?;
+                cx.admin.set_end_date(&record, Some(&grant), until).await?;
             }
         } else {
             for (client, roles) in by_container(&roles) {
-                cx.core.admin().grant_roles(&cx.actor, &cx.realm, holder.list(client), &roles).await?;
+                cx.admin.grant_roles(holder.list(client), &roles).await?;
             }
         }
         Ok(cx.done(list_path(cx), count(roles.len(), "role is assigned.", "roles are assigned.")))
@@ -385,7 +385,7 @@ async fn remove(cx: &Context, page: Page, holder: Holder) -> Result<Reply, Error
         .cancel(cx.link("Cancel", list_path(cx)));
     form.serve(cx, page, async |_| {
         for (client, roles) in by_container(&roles) {
-            cx.core.admin().revoke_roles(&cx.actor, &cx.realm, holder.list(client), &roles).await?;
+            cx.admin.revoke_roles(holder.list(client), &roles).await?;
         }
         Ok(cx.done(list_path(cx), count(roles.len(), "role is removed.", "roles are removed.")))
     })

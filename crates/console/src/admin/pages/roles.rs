@@ -10,9 +10,7 @@ use keyraft_core::{
     ClientView,
     identity::{actor::AdminResource, fine_grained::ProtectedEntity},
 };
-use keyraft_management::{
-    AdministrationExt as _, admin_protections::embedded, references::EntityNames, roles::representation,
-};
+use keyraft_management::{admin_protections::embedded, roles::representation};
 use keyraft_model::{ClientUuid, EntityKind, Role, RoleId, text};
 
 use super::{
@@ -85,7 +83,7 @@ fn role(cx: &Context) -> Result<&Role, Error> {
 /// Whether the roles of the container are admin roles, which nobody may change.
 async fn is_read_only(cx: &Context, client: Option<&ClientUuid>) -> Result<bool, Error> {
     let Some(client) = client else { return Ok(false) };
-    cx.core.is_management(&cx.realm, client).await
+    cx.gateway.is_management(&cx.realm, client).await
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
@@ -172,8 +170,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         .fields(fields())
         .cancel(cx.link("Cancel", &container_path(client.as_ref())));
     form.serve(&cx, page, async |submission| {
-        let role =
-            cx.core.admin().create_role(&cx.actor, &cx.realm, client.as_ref(), &submission.input()?).await?;
+        let role = cx.admin.create_role(client.as_ref(), &submission.input()?).await?;
         Ok(cx.done(&role_path(&role), format!("The role {} is created.", role.name)))
     })
     .await
@@ -184,9 +181,9 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     let form = Form::edit(representation::role(&cx.realm, role, false))
         .fields(fields())
         .read_only(is_read_only(&cx, role.client.as_ref()).await?);
-    let uses = used_by::sentence(&cx, EntityNames::of_role(&cx.core.store, &cx.realm, role).await).await;
+    let uses = used_by::sentence(&cx, cx.gateway.names_of_role(&cx.realm, role).await).await;
     form.serve(&cx, frame(&cx, role).await?.with_all(uses), async |submission| {
-        cx.core.admin().update_role(&cx.actor, &cx.realm, role, &submission.input()?).await?;
+        cx.admin.update_role(role, &submission.input()?).await?;
         Ok(cx.saved())
     })
     .await
@@ -200,7 +197,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         .consequence("Tokens that were issued already keep it until they expire.")
         .cancel(cx.link("Keep it", &role_path(role)));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().delete_role(&cx.actor, &cx.realm, role).await?;
+        cx.admin.delete_role(role).await?;
         Ok(cx.done(&container_path(role.client.as_ref()), format!("The role {} is deleted.", role.name)))
     })
     .await
@@ -215,11 +212,7 @@ async fn composites(cx: Context) -> Result<(Page, Holder), Error> {
 async fn users(cx: Context) -> Result<Page, Error> {
     let role = role(&cx)?;
     let paging = Paging::of(&cx);
-    let users = cx
-        .core
-        .admin()
-        .list_role_members(&cx.actor, &cx.realm, role, paging.offset(), Some(Paging::LIMIT))
-        .await?;
+    let users = cx.admin.list_role_members(role, paging.offset(), Some(Paging::LIMIT)).await?;
     let (users, pager) = paging.queried(&cx, users);
     let rows = users.iter().map(|user| {
         Row::new(cx.link(&user.username, &path!("users/{}", user.id))).cell(Text::enabled(user.enabled))

@@ -51,7 +51,7 @@ fn frame(cx: &Context, lede: impl Into<String>) -> Page {
 
 /// The reason why the realm answers no SCIM request, if there is one.
 fn off_notice(cx: &Context) -> Option<Notice> {
-    if !cx.core.features().scim_api {
+    if !cx.gateway.features().scim_api {
         return Some(Notice::warning(
             Text::from("The server was started without the feature ") + Text::code("scim-api") + ".",
         ));

@@ -12,7 +12,7 @@ pub(super) fn routes() -> Vec<Route> {
 
 async fn show(cx: Context) -> Result<Page, Error> {
     let (enabled, absent): (Vec<_>, Vec<_>) =
-        server_info::features(cx.core.features()).partition(|feature| feature.is_enabled);
+        server_info::features(cx.gateway.features()).partition(|feature| feature.is_enabled);
     // As in the admin API, versions are for those who manage the realm that they signed in to.
     let page = if cx.actor.privileges().allows(&cx.principal().realm.id, Permission::ManageRealm) {
         let own = env!("CARGO_PKG_VERSION");
@@ -27,7 +27,7 @@ async fn show(cx: Context) -> Result<Page, Error> {
     let features = Facts::new().with("Enabled", names(&enabled)).with("Not available", names(&absent));
     let columns = [Column::new("Kind"), Column::new("Runs"), Column::secondary("Stored, but not run")];
     let providers = Table::new("Providers", columns)
-        .rows(server_info::providers_with(cx.core.features().deployed_scripts).iter().map(row));
+        .rows(server_info::providers_with(cx.gateway.features().deployed_scripts).iter().map(row));
     Ok(page.with(Section::new("Features").with(features)).with(Section::new("Providers").with(providers)))
 }
 

@@ -5,11 +5,8 @@ mod revocation;
 mod table;
 
 use keyraft_cluster::session::SessionKind;
-use keyraft_core::services::admin_urls::{AdminAction, notify_clients};
-use keyraft_management::{
-    AdministrationExt as _,
-    session_lists::{MAX_SEARCHED, SessionCount},
-};
+use keyraft_core::services::admin_urls::AdminAction;
+use keyraft_management::session_lists::{MAX_SEARCHED, SessionCount};
 use keyraft_model::{Client, EntityKind};
 
 use self::table::{Origin, sessions_table};
@@ -56,8 +53,8 @@ fn page_range(paging: Paging) -> (usize, usize) {
 
 /// The realm's online and offline sessions, as a sentence.
 async fn totals(cx: &Context) -> Result<String, Error> {
-    let online = cx.core.admin().count_realm_sessions(&cx.actor, &cx.realm, SessionKind::Online).await?;
-    let offline = cx.core.admin().count_realm_sessions(&cx.actor, &cx.realm, SessionKind::Offline).await?;
+    let online = cx.admin.count_realm_sessions(SessionKind::Online).await?;
+    let offline = cx.admin.count_realm_sessions(SessionKind::Offline).await?;
     let offline = counted(offline, "offline session", "offline sessions").to_lowercase();
     Ok(format!("{} and {offline} are active.", counted(online, "online session", "online sessions")))
 }
@@ -88,18 +85,17 @@ async fn of_realm(cx: Context) -> Result<Page, Error> {
     let page = frame(&cx).await?.with(filters);
     let client = match cx.query.filled("client") {
         None => None,
-        Some(client_id) => match cx.core.client(&cx.realm, client_id.trim()).await? {
+        Some(client_id) => match cx.gateway.client(&cx.realm, client_id.trim()).await? {
             Some(view) => Some(view.client.id.clone()),
             None => return Ok(page.with(sessions_table(&cx, Origin::Realm, &[]).await?)),
         },
     };
     let client = client.as_ref();
     let (sessions, pager) = if let Some(text) = cx.search() {
-        paging.slice(&cx, cx.core.admin().search_sessions(&cx.actor, &cx.realm, client, kind, text).await?)
+        paging.slice(&cx, cx.admin.search_sessions(client, kind, text).await?)
     } else {
         let (first, max) = page_range(paging);
-        let found =
-            cx.core.admin().list_realm_sessions(&cx.actor, &cx.realm, client, &[kind], first, max).await?;
+        let found = cx.admin.list_realm_sessions(client, &[kind], first, max).await?;
         paging.queried(&cx, found)
     };
     let hint = cx.search().map(|_| {
@@ -113,19 +109,18 @@ async fn of_realm(cx: Context) -> Result<Page, Error> {
 }
 
 async fn by_client(cx: Context) -> Result<Page, Error> {
-    let admin = cx.core.admin();
     let wants_all = cx.query.get("count") == Some("all");
-    let is_partial = !wants_all && admin.has_too_many_sessions_to_count(&cx.actor, &cx.realm).await?;
+    let is_partial = !wants_all && cx.admin.has_too_many_sessions_to_count().await?;
     let mut stats = if is_partial {
-        admin.client_session_stats_in_memory(&cx.actor, &cx.realm).await?
+        cx.admin.client_session_stats_in_memory().await?
     } else {
-        admin.client_session_stats(&cx.actor, &cx.realm).await?
+        cx.admin.client_session_stats().await?
     };
 
     stats.sort_by_key(|(_, online, offline)| std::cmp::Reverse((*online, *offline)));
     let (stats, pager) = Paging::of(&cx).slice(&cx, stats);
     let ids: Vec<_> = stats.iter().map(|(id, ..)| id.clone()).collect();
-    let names = cx.core.client_ids(&cx.realm, ids).await?;
+    let names = cx.gateway.client_ids(&cx.realm, ids).await?;
 
     let mut page = frame(&cx).await?;
     let mut when_empty = "No client has a session.";
@@ -151,8 +146,7 @@ async fn by_client(cx: Context) -> Result<Page, Error> {
 async fn of_user(cx: Context) -> Result<Page, Error> {
     let record = cx.user().await?;
     let kinds = [SessionKind::Online, SessionKind::Offline];
-    let mut sessions =
-        cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &record.user.id, &kinds).await?;
+    let mut sessions = cx.admin.list_user_sessions(&record.user.id, &kinds).await?;
     sessions.sort_by_key(|session| (session.kind, std::cmp::Reverse(session.last_use)));
     let (sessions, pager) = Paging::of(&cx).slice(&cx, sessions);
     let table = sessions_table(&cx, Origin::User, &sessions).await?.empty("This user has no session.");
@@ -168,7 +162,7 @@ async fn of_one_client(cx: Context) -> Result<Page, Error> {
     let online = clients::count_sessions(&cx, &view.client, SessionKind::Online).await?;
     let offline = clients::count_sessions(&cx, &view.client, SessionKind::Offline).await?;
     let (first, max) = page_range(paging);
-    let found = cx.core.admin().list_client_sessions(&cx.actor, &cx.realm, id, kind(&cx), first, max).await?;
+    let found = cx.admin.list_client_sessions(id, kind(&cx), first, max).await?;
     let (sessions, pager) = paging.queried(&cx, found);
     let facets = [("", facet("Online", online)), ("offline", facet("Offline", offline))];
     let table = sessions_table(&cx, Origin::Client(id), &sessions).await?;
@@ -184,9 +178,9 @@ fn facet(name: &str, sessions: SessionCount) -> String {
 async fn sign_out(cx: Context) -> Result<Reply, Error> {
     let sid = cx.parameter("session");
     let kind = kind(&cx);
-    let found = cx.core.admin().find_session(&cx.actor, &cx.realm, sid, kind).await?;
+    let found = cx.admin.find_session(sid, kind).await?;
     let session = found.ok_or(Error::NotFound(EntityKind::Session))?;
-    let record = cx.core.user(&cx.realm, &session.user).await?;
+    let record = cx.gateway.user(&cx.realm, &session.user).await?;
     let name = record.as_ref().map_or("a deleted user", |record| &record.user.username);
     let list = Origin::list_path(&cx, &session);
     let (noun, query) =
@@ -206,7 +200,7 @@ async fn sign_out(cx: Context) -> Result<Reply, Error> {
         form = form.consequence("It is your own session: you must sign in again.");
     }
     form.serve(&cx, page, async |_| {
-        cx.core.admin().end_session(&cx.actor, &cx.realm, sid, kind).await?;
+        cx.admin.end_session(sid, kind).await?;
         Ok(after_sign_out(&cx, table::is_own(&cx, &session), &list, format!("The {noun} has ended.")))
     })
     .await
@@ -228,10 +222,8 @@ async fn sign_out_user(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let id = &record.user.id;
     let name = &record.user.username;
-    let online =
-        cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, id, &[SessionKind::Online]).await?.len();
-    let offline =
-        cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, id, &[SessionKind::Offline]).await?.len();
+    let online = cx.admin.list_user_sessions(id, &[SessionKind::Online]).await?.len();
+    let offline = cx.admin.list_user_sessions(id, &[SessionKind::Offline]).await?.len();
     let list = path!("users/{}/sessions", id);
     let page = Page::new("Sign out", format!("Sign {name} out everywhere?")).crumb(cx.link(name, &list));
     let mut form = Form::destructive(format!("Sign out {name}"))
@@ -245,7 +237,7 @@ async fn sign_out_user(cx: Context) -> Result<Reply, Error> {
         form = form.consequence(format!("{stays} in the list. You can end each there."));
     }
     form.serve(&cx, page, async |_| {
-        cx.core.admin().log_out_user(&cx.actor, &cx.realm, id).await?;
+        cx.admin.log_out_user(id).await?;
         let is_own = is_own_realm(&cx) && *id == cx.principal().user.user.id;
         Ok(after_sign_out(&cx, is_own, &list, format!("{name} is signed out.")))
     })
@@ -273,9 +265,9 @@ async fn sign_out_all(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page.crumb(cx.link("Sessions", "sessions")), async |_| {
         let cx = &cx;
         let push = |clients: Vec<Client>, at| async move {
-            notify_clients(&cx.core, &cx.realm, &clients, |_| AdminAction::Logout(at)).await
+            cx.gateway.notify_clients(&cx.realm, &clients, |_| AdminAction::Logout(at)).await
         };
-        let result = cx.core.admin().log_out_realm(&cx.actor, &cx.realm, push).await?;
+        let result = cx.admin.log_out_realm(push).await?;
         let message = format!("All sessions have ended. {}", revocation::describe(&result));
         Ok(after_sign_out(cx, is_own_realm(cx), list, message))
     })

@@ -15,7 +15,7 @@ mod sessions;
 mod texts;
 mod tokens;
 
-use keyraft_management::{AdministrationExt as _, realms::RealmPatch};
+use keyraft_management::realms::RealmPatch;
 use keyraft_model::{Realm, Secrets as _, secrets::mask};
 
 use crate::admin::{history, prelude::*};
@@ -202,7 +202,7 @@ fn remove_emptied(patch: &mut Value) {
 /// Applies the merge patch in a submission.
 async fn patch(cx: &Context, submission: &Submission) -> Result<(), Error> {
     let patch = RealmPatch(submission.body.as_object().cloned().unwrap_or_default());
-    cx.core.admin().patch_realm(&cx.actor, &cx.realm, &patch).await
+    cx.admin.patch_realm(&patch).await
 }
 
 /// Shows or saves a form of [`form`].

@@ -8,10 +8,12 @@ mod result;
 use std::sync::Arc;
 
 use keyraft_core::{ClientView, auth::eligibility};
-use keyraft_crypto::{digest, encoding, random, seal::DataKeys};
-use keyraft_management::AdministrationExt as _;
+use keyraft_crypto::{
+    digest, random,
+    seal::{KeyPurpose, PurposeKeys},
+};
 use keyraft_model::{Client, ClientUuid, HasSettings as _, client_attribute};
-use keyraft_oidc::{test_redirect, tokens::GrantedScopes};
+use keyraft_oidc::tokens::GrantedScopes;
 use serde::{Deserialize, Serialize};
 
 use super::clients::{access, pkce_link};
@@ -46,22 +48,18 @@ struct Pending {
 }
 
 impl Pending {
-    fn keys(cx: &Context) -> DataKeys {
-        cx.core.keys.derive("test sign-in", cx.realm.id.as_str())
+    fn keys(cx: &Context) -> PurposeKeys {
+        cx.gateway.keys().derive(KeyPurpose::TestSignIn, cx.realm.id.as_str())
     }
 
     /// Returns the `state` parameter.
     fn seal(&self, cx: &Context) -> String {
-        let sealed = Self::keys(cx)
-            .seal_bytes(cx.session.ticket.sid.expose().as_bytes(), json!(self).to_string().as_bytes());
-        encoding::base64url(&sealed)
+        Self::keys(cx).seal(cx.session.ticket.sid.expose().as_bytes(), self)
     }
 
     /// Reads a `state` that was sealed in this console session and for this realm.
     fn open(cx: &Context, state: &str) -> Option<Self> {
-        let opened = Self::keys(cx)
-            .open_bytes(cx.session.ticket.sid.expose().as_bytes(), &encoding::from_base64url(state)?);
-        serde_json::from_slice(&opened.ok()?).ok()
+        Self::keys(cx).open(cx.session.ticket.sid.expose().as_bytes(), state).ok()
     }
 }
 
@@ -99,10 +97,10 @@ fn obstacle(client: &Client) -> Option<&'static str> {
 /// Rejects a client whose redirect URIs the administrator could not change, or whose secret they could not read. The test
 /// needs neither, and must not be a way around those rules.
 async fn require_control(cx: &Context, view: &ClientView) -> Result<(), Error> {
-    if cx.core.admin().view_client(&cx.actor, &cx.realm, &view.client).await?.is_management {
+    if cx.admin.view_client(&view.client).await?.is_management {
         return Err(Error::Denied("a management client is read-only"));
     }
-    let account = cx.core.service_account(&cx.realm, &view.client.id).await?;
+    let account = cx.gateway.service_account(&cx.realm, &view.client.id).await?;
     if account.is_some_and(|account| !cx.actor.has_all_permissions_of_user(&cx.realm, &account)) {
         return Err(Error::Denied("the client's service account has permissions that you lack"));
     }
@@ -111,7 +109,7 @@ async fn require_control(cx: &Context, view: &ClientView) -> Result<(), Error> {
 
 async fn client_field(cx: &Context) -> Result<Field, Error> {
     let limit = i64::try_from(MAX_LISTED + 1).ok();
-    let clients = cx.core.admin().list_clients(&cx.realm, None, 0, limit).await?;
+    let clients = cx.gateway.list_clients(&cx.realm, None, 0, limit).await?;
     let named = cx.query.filled("client");
     if clients.len() > MAX_LISTED {
         return Ok(Field::text("client", "Client ID")
@@ -153,7 +151,7 @@ async fn start(cx: Context) -> Result<Reply, Error> {
                 .required(),
         );
     form.serve(&cx, page, async |submission| {
-        let view = cx.core.client(&cx.realm, submission.text("client")).await?;
+        let view = cx.gateway.client(&cx.realm, submission.text("client")).await?;
         let view = view.ok_or_else(|| invalid("client", "This realm has no such client."))?;
         if let Some(reason) = obstacle(&view.client) {
             return Err(invalid("client", reason));
@@ -180,7 +178,7 @@ async fn refusal(cx: &Context, client: &Client, username: &str) -> Result<Option
     let user = if is_own_realm(cx) {
         Some(Arc::clone(&cx.principal().user))
     } else if cx.has(Permission::ViewUsers) && !username.is_empty() {
-        cx.core.find_user(&cx.realm, username).await?
+        cx.gateway.find_user(&cx.realm, username).await?
     } else {
         None
     };
@@ -193,7 +191,7 @@ fn ready(cx: &Context, client: &Client, submission: &Submission, refusal: Option
         + &path!("{}/test-sign-in/result", cx.realm.name);
     let pending = Pending {
         client: client.id.clone(),
-        redirect_uri: test_redirect::issue(&cx.core, &cx.realm, client, &page, cx.now()),
+        redirect_uri: cx.gateway.test_redirect_uri(&cx.realm, client, &page, cx.now()),
         verifier: random::base64url(32),
     };
     let (method, challenge) = match client.pkce_method() {

@@ -1,9 +1,6 @@
 //! Names the settings that refer to an entity.
 
-use keyraft_management::{
-    AdministrationExt as _,
-    references::{EntityNames, ReferenceOwner},
-};
+use keyraft_management::references::{EntityNames, ReferenceOwner};
 
 use crate::admin::{pages::identity_providers::alias_path, prelude::*};
 
@@ -17,13 +14,7 @@ pub(super) async fn sentence(cx: &Context, names: Result<EntityNames, Error>) ->
 
 /// Like [`sentence`], for an entity that cannot be renamed.
 pub(super) async fn links(cx: &Context, names: &EntityNames) -> Option<Text> {
-    let owners = cx
-        .core
-        .admin()
-        .used_by(&cx.actor, &cx.realm, names)
-        .await
-        .ok()
-        .filter(|owners| !owners.is_empty())?;
+    let owners = cx.admin.used_by(names).await.ok().filter(|owners| !owners.is_empty())?;
     let links = owners.iter().take(MAX_SHOWN).map(|owner| cx.link(owner.to_string(), &path_of(cx, owner)));
     let end = match owners.len().saturating_sub(MAX_SHOWN) {
         0 => ".".to_owned(),

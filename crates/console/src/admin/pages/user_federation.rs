@@ -7,7 +7,7 @@ mod sync;
 mod test;
 
 use keyraft_core::directory::defects;
-use keyraft_management::{AdministrationExt as _, components};
+use keyraft_management::components;
 use keyraft_model::{Component, EntityKind, HasSettings as _, setting::directory_config};
 use keyraft_realm::federation::{self, USER_STORAGE};
 
@@ -157,8 +157,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
     }
     form.cancel(cx.link("Cancel", PATH))
         .serve(&cx, page, async |submission| {
-            let storage =
-                cx.core.admin().create_component(&cx.actor, &cx.realm, &submission.input()?).await?;
+            let storage = cx.admin.create_component(&submission.input()?).await?;
             mappers::correct_defaults(&cx, &storage).await?;
             Ok(cx.done(&storage_path(&storage), format!("The provider {} is added.", name(&storage))))
         })
@@ -177,7 +176,7 @@ async fn edit(
         form = test::with_button(cx, form, Some(&component.id));
     }
     form.serve(cx, page, async |submission| {
-        cx.core.admin().update_component(&cx.actor, &cx.realm, &component.id, &submission.input()?).await?;
+        cx.admin.update_component(&component.id, &submission.input()?).await?;
         Ok(cx.saved())
     })
     .await
@@ -205,7 +204,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         &cx,
         subpage(&cx, name(storage), format!("Delete the provider {}?", name(storage))),
         async |_| {
-            cx.core.admin().delete_component(&cx.actor, &cx.realm, &storage.id).await?;
+            cx.admin.delete_component(&storage.id).await?;
             Ok(cx.done(PATH, format!("The provider {} is deleted.", name(storage))))
         },
     )
@@ -222,7 +221,7 @@ async fn unlink_users(cx: Context) -> Result<Reply, Error> {
         &cx,
         subpage(&cx, name(storage), format!("Unlink all users of {}?", name(storage))),
         async |_| {
-            cx.core.admin().unlink_users(&cx.actor, &cx.realm, &storage.id).await?;
+            cx.admin.unlink_users(&storage.id).await?;
             Ok(cx.done(&storage_path(storage), "The users are unlinked."))
         },
     )
@@ -239,7 +238,7 @@ async fn remove_users(cx: Context) -> Result<Reply, Error> {
         &cx,
         subpage(&cx, name(storage), format!("Delete all users of {}?", name(storage))),
         async |_| {
-            cx.core.admin().remove_linked_users(&cx.actor, &cx.realm, &storage.id).await?;
+            cx.admin.remove_linked_users(&storage.id).await?;
             Ok(cx.done(&storage_path(storage), "The linked users are deleted."))
         },
     )

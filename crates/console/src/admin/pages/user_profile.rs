@@ -5,7 +5,6 @@ mod groups;
 mod json;
 mod validators;
 
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::text;
 use keyraft_realm::user_profile::{Attribute, ProfileEditor, UnmanagedPolicy, UserProfile};
 use serde::de::DeserializeOwned;
@@ -114,7 +113,7 @@ fn annotations_field() -> Field {
 
 /// Stores a submitted document.
 async fn save(cx: &Context, submission: &Submission) -> Result<(), Error> {
-    match cx.core.admin().set_user_profile(&cx.actor, &cx.realm, &submission.input()?).await {
+    match cx.admin.set_user_profile(&submission.input()?).await {
         Ok(_) => Ok(()),
         Err(Error::Invalid { field, rule }) => {
             let sentence = rule.strip_prefix('[').and_then(|rule| rule.strip_suffix(']'));

@@ -27,7 +27,6 @@ use keyraft_core::{
     UserRecord,
     auth::eligibility::{self, Ineligible},
 };
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{RequiredAction, UnixMs, User, credential_type};
 use keyraft_realm::{federation, required_actions::BuiltInAction};
 
@@ -78,9 +77,8 @@ fn user_path(user: &User) -> String {
 pub(super) async fn frame(cx: &Context, record: &UserRecord) -> Result<Page, Error> {
     let user = &record.user;
     let base = user_path(&record.user);
-    let lockout = Lockout::of(cx, &cx.core.admin().brute_force_status(&cx.actor, &cx.realm, &user.id).await?);
-    let sign_ins =
-        cx.core.admin().last_sign_ins(&cx.actor, &cx.realm, std::slice::from_ref(&user.id)).await?;
+    let lockout = Lockout::of(cx, &cx.admin.brute_force_status(&user.id).await?);
+    let sign_ins = cx.admin.last_sign_ins(std::slice::from_ref(&user.id)).await?;
     let last_sign_in = match sign_ins.get(&user.id) {
         Some(at) => Text::from("Last sign-in ") + Text::time(*at),
         None => "No sign-in recorded".into(),

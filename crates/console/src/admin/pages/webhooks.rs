@@ -1,6 +1,6 @@
 //! Webhook endpoints: their list, settings and secrets.
 
-use keyraft_management::{AdministrationExt as _, webhooks::Outbox};
+use keyraft_management::webhooks::Outbox;
 use keyraft_realm::{
     endpoints::{self, SignedEndpoint as _},
     webhooks::Webhook,
@@ -144,7 +144,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         .crumb(cx.link("Webhooks", "webhooks"));
     let form = Form::action("Create webhook").fields(fields()).cancel(cx.link("Cancel", "webhooks"));
     form.serve(&cx, page, async |submission| {
-        let created = cx.core.admin().create_webhook(&cx.actor, &cx.realm, &submission.input()?).await?;
+        let created = cx.admin.create_webhook(&submission.input()?).await?;
         Ok(secret_page(&cx, &created, &created.secrets.current))
     })
     .await
@@ -154,7 +154,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
     let webhook = find(&cx)?;
     let form = Form::edit(webhook.representation()).fields(fields());
     form.serve(&cx, frame(&cx, webhook), async |submission| {
-        cx.core.admin().update_webhook(&cx.actor, &cx.realm, &webhook.id, &submission.input()?).await?;
+        cx.admin.update_webhook(&webhook.id, &submission.input()?).await?;
         Ok(cx.saved())
     })
     .await
@@ -164,11 +164,7 @@ async fn rotate(cx: Context) -> Result<Reply, Error> {
     let webhook = find(&cx)?;
     let form = signing_secrets::rotation_form(cx.link("Cancel", &page_of(webhook)));
     form.serve(&cx, below(&cx, webhook, "Rotate secret", "Replace the signing secret."), async |submission| {
-        let secret = cx
-            .core
-            .admin()
-            .rotate_webhook_secret(&cx.actor, &cx.realm, &webhook.id, &submission.input()?)
-            .await?;
+        let secret = cx.admin.rotate_webhook_secret(&webhook.id, &submission.input()?).await?;
         Ok(secret_page(&cx, webhook, &secret))
     })
     .await
@@ -186,7 +182,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         &cx,
         below(&cx, webhook, "Delete webhook", format!("Delete the webhook {name}?")),
         async |_| {
-            cx.core.admin().delete_webhook(&cx.actor, &cx.realm, &webhook.id).await?;
+            cx.admin.delete_webhook(&webhook.id).await?;
             Ok(cx.done("webhooks", format!("The webhook {name} is deleted.")))
         },
     )
@@ -208,7 +204,7 @@ async fn send_test(cx: Context) -> Result<Reply, Error> {
         &cx,
         below(&cx, webhook, "Send test message", "Send a message to this endpoint?"),
         async |_| {
-            let message = cx.core.admin().test_webhook(&cx.actor, &cx.realm, &webhook.id).await?;
+            let message = cx.admin.test_webhook(&webhook.id).await?;
             let result = message.progress.attempts.last().map_or_default(result_of);
             Ok(cx
                 .done(&log(webhook).path_of(&message), format!("The test ended with this result: {result}.")))

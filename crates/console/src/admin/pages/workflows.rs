@@ -7,7 +7,6 @@ mod templates;
 
 use keyraft_core::identity::workflows::StepGuardState;
 use keyraft_management::{
-    AdministrationExt as _,
     workflow_runs::WorkflowHealth,
     workflows::{self, DEFINITION, Definition},
 };
@@ -90,7 +89,7 @@ impl Stored {
     }
 
     async fn read(cx: &Context, ids: Vec<ComponentId>) -> Result<Vec<Self>, Error> {
-        let examined = cx.core.admin().examine_workflows(&cx.actor, &cx.realm, &ids).await?;
+        let examined = cx.admin.examine_workflows(&ids).await?;
         let stored = ids.into_iter().zip(examined).map(|(id, health)| {
             let component = workflows::find(&cx.realm.components, &id)?;
             let definition = Definition::of(component, &cx.realm.components).without_ids();
@@ -167,7 +166,7 @@ impl Stored {
     }
 
     async fn update(&self, cx: &Context, definition: &Definition) -> Result<(), Error> {
-        cx.core.admin().update_workflow(&cx.actor, &cx.realm, submitter(cx), &self.id, definition).await
+        cx.admin.update_workflow(submitter(cx), &self.id, definition).await
     }
 }
 
@@ -182,7 +181,7 @@ fn occasions(definition: &Definition) -> Text {
 
 /// Whether the administrator may see workflows on other pages.
 fn are_shown(cx: &Context) -> bool {
-    cx.core.features().workflows && cx.has(Permission::RealmAdmin)
+    cx.gateway.features().workflows && cx.has(Permission::RealmAdmin)
 }
 
 /// The workflows that are enabled but do not run as written, or lend admin access, for the home page.
@@ -260,7 +259,7 @@ async fn serve_new<'a>(cx: &'a Context, form: Form<'a>, page: Page) -> Result<Re
         if !cx.parameter("template").is_empty() {
             affected::require_known_names(cx, &definition).await?;
         }
-        let id = cx.core.admin().create_workflow(&cx.actor, &cx.realm, submitter(cx), &definition).await?;
+        let id = cx.admin.create_workflow(submitter(cx), &definition).await?;
         Ok(cx.done(&path!("workflows/{}", id), format!("The workflow {} is created.", definition.name)))
     })
     .await
@@ -334,7 +333,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         &cx,
         stored.below(&cx, "Delete workflow", &format!("Delete the workflow {name}?")),
         async |_| {
-            cx.core.admin().delete_workflow(&cx.actor, &cx.realm, &stored.id).await?;
+            cx.admin.delete_workflow(&stored.id).await?;
             Ok(cx.done("workflows", format!("The workflow {name} is deleted.")))
         },
     )

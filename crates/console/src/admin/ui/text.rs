@@ -4,6 +4,7 @@ use std::fmt::Display;
 
 use askama::Template;
 use keyraft_model::UnixMs;
+pub(in crate::admin) use keyraft_model::number_format::with_separators as number;
 
 use super::Link;
 use crate::admin::form::inline::InlineEdit;
@@ -155,19 +156,6 @@ impl<T: Into<Text>> std::ops::Add<T> for Text {
         self.spans.extend(other.into().spans);
         self
     }
-}
-
-/// Formats an integer with thousands separators.
-pub(crate) fn number(value: impl Display) -> String {
-    let digits = value.to_string();
-    let mut grouped = String::new();
-    for (index, digit) in digits.char_indices() {
-        if (digits.len() - index).is_multiple_of(3) && grouped.ends_with(|last: char| last.is_ascii_digit()) {
-            grouped.push(',');
-        }
-        grouped.push(digit);
-    }
-    grouped
 }
 
 /// Formats a count with the singular or plural: "1 user is", "1,284 users are".

@@ -53,6 +53,7 @@ const PASSWORD_REMEDY: &str = "Lower hashIterations in the realm's password poli
 
 /// A server without listeners and background tasks, on a temporary database.
 pub(super) struct Stage {
+    core: Core,
     oidc: Oidc,
     folder: TemporaryFolder,
 }
@@ -87,13 +88,13 @@ impl Stage {
             core.set_script_runner(Arc::new(pool));
         }
         let protocols = LoginProtocols::new(Arc::new(OpenIdConnect::new(core.clone())));
-        let oidc = Oidc::new(core.clone(), Login::new(core, protocols));
-        Ok(Self { oidc, folder })
+        let oidc = Oidc::new(core.clone(), Login::new(core.clone(), protocols));
+        Ok(Self { core, oidc, folder })
     }
 
     /// Closes the database, and removes its folder.
     pub(super) async fn close(self) {
-        let core = &self.oidc.core;
+        let core = &self.core;
         if let Err(error) = core.cluster.shutdown().await {
             tracing::debug!(%error, "failed to close the session log of the rehearsal");
         }
@@ -112,7 +113,7 @@ impl Stage {
         progress: &MigrationProgress,
         findings: &mut Findings,
     ) -> anyhow::Result<()> {
-        let core = &self.oidc.core;
+        let core = &self.core;
         let settings = &trial.parts().realm;
         progress.begin(&settings.name, "loading");
         match trial.insert(&core.store).await {
@@ -137,7 +138,7 @@ impl Stage {
         let issuer =
             issuer::of(config, settings).unwrap_or_else(|| format!("{base_url}/realms/{}", settings.name));
         let loaded = Loaded { trial, realm, issuer, base_url, progress };
-        Box::pin(tokens::rehearse(&self.oidc, &loaded, findings)).await?;
+        Box::pin(tokens::rehearse(self, &loaded, findings)).await?;
         themes::rehearse(config, &loaded, findings);
         findings.untried.push(left_out(&loaded.realm));
 

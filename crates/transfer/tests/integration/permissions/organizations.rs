@@ -44,6 +44,8 @@ async fn organization_operations_deny_unprivileged_actors() {
     let input = &OrganizationRepresentation::default();
     let invitation = &Invitation::default();
 
+    lab.denies_read("single_sign_on", async |actor| lab.core.admin().single_sign_on(actor, realm, &acme.id))
+        .await;
     denied! { lab;
         write create_organization(realm, input);
         write update_organization(realm, acme, input);

@@ -290,7 +290,7 @@ async fn self_service_lists_only_its_own_events() {
     let lab = Lab::with(json!({})).await;
     let core = &lab.core;
     let realm = &*lab.realm;
-    let of = |user: &str| EventFilter { user_id: user.to_owned(), ..EventFilter::default() };
+    let of = |user: &str| EventFilter { user_id: Some(user.into()), ..EventFilter::default() };
     let owner = Actor::user(&realm.id, &"alice".into());
     let other = core.realm("other").await.expect("reads").expect("exists");
     let namesake = Actor::user(&other.id, &"alice".into());

@@ -51,7 +51,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
     });
     let mut page =
         frame(&cx, "This policy applies when a client asks a user to sign in on another device (CIBA).");
-    if cx.core.outbound.ciba_channel().is_none() {
+    if !cx.gateway.has_ciba_channel() {
         page = page
             .detail("This server has no authentication channel. Set outbound.ciba_channel_uri to use CIBA.");
     }

@@ -1,6 +1,6 @@
 //! The configuration of a step.
 
-use keyraft_management::{AdministrationExt as _, flows::masked_config};
+use keyraft_management::flows::masked_config;
 use keyraft_model::{
     EntityKind, Setting,
     setting::{flow_config, x509_config},
@@ -89,17 +89,10 @@ async fn configure(cx: Context) -> Result<Reply, Error> {
         .action(remove.button().dialog().only_if(stored.is_some()))
         .with_all(execution.authenticator.as_deref().and_then(|id| limitation(&cx, id)).map(Notice::warning));
     form.serve(&cx, page, async |submission| {
-        let core = &cx.core;
         let input = submission.input()?;
         let saved = match &stored {
-            Some(stored) => {
-                core.admin().update_authenticator_config(&cx.actor, &cx.realm, &stored.id, &input).await
-            }
-            None => core
-                .admin()
-                .create_authenticator_config(&cx.actor, &cx.realm, Some(&execution.id), &input)
-                .await
-                .map(drop),
+            Some(stored) => cx.admin.update_authenticator_config(&stored.id, &input).await,
+            None => cx.admin.create_authenticator_config(Some(&execution.id), &input).await.map(drop),
         };
         saved.map_err(|error| refused(error, "alias"))?;
         Ok(cx.done(&flow_path(placed.flow), "The configuration is saved."))
@@ -123,7 +116,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         format!("Delete the configuration {}?", config.alias),
     );
     form.serve(&cx, page, async |_| {
-        let deleted = cx.core.admin().delete_authenticator_config(&cx.actor, &cx.realm, &config.id).await;
+        let deleted = cx.admin.delete_authenticator_config(&config.id).await;
         deleted.map_err(|error| refused(error, ""))?;
         Ok(cx.done(&flow_path(placed.flow), "The configuration is deleted."))
     })

@@ -1,6 +1,5 @@
 //! The tree of a flow's steps, and the forms that add to it.
 
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{EntityKind, Flow, Requirement, Support};
 use keyraft_realm::flows::{
     catalog,
@@ -137,7 +136,7 @@ async fn add_step(cx: Context) -> Result<Reply, Error> {
     let lede =
         format!("It is added at the end of {}, disabled unless it can only be required.", parent.alias);
     form.serve(&cx, flows::subpage(&cx, flow, title, lede), async |submission| {
-        let added = cx.core.admin().add_execution(&cx.actor, &cx.realm, parent, &submission.input()?).await;
+        let added = cx.admin.add_execution(parent, &submission.input()?).await;
         let id = added.map_err(|error| refused(error, "provider"))?;
         if catalog::find(submission.text("provider")).is_some_and(|provider| provider.choices.len() == 1) {
             return Ok(cx.done(&flow_path(flow), "The step is added, and is required."));
@@ -165,7 +164,7 @@ async fn add_subflow(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", &flow_path(flow)));
     let lede = format!("It is added at the end of {}, disabled.", parent.alias);
     form.serve(&cx, flows::subpage(&cx, flow, "Add subflow", lede), async |submission| {
-        let added = cx.core.admin().add_sub_flow(&cx.actor, &cx.realm, parent, &submission.input()?).await;
+        let added = cx.admin.add_sub_flow(parent, &submission.input()?).await;
         added.map_err(|error| refused(error, "alias"))?;
         Ok(cx.done(&flow_path(flow), "The subflow is added. Choose its requirement."))
     })

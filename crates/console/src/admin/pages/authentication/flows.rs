@@ -1,6 +1,6 @@
 //! Lists, creates, copies, renames and deletes authentication flows.
 
-use keyraft_management::{AdministrationExt as _, flows::top_level};
+use keyraft_management::flows::top_level;
 use keyraft_model::{Flow, IdentityProvider, JsonList, realm_attribute::ORGANIZATION_POST_LOGIN_FLOW, text};
 use keyraft_realm::{client_policies::selected_flows, flows::walk::walk};
 
@@ -39,7 +39,7 @@ struct Uses {
 impl Uses {
     async fn load(cx: &Context) -> Result<Self, Error> {
         Ok(Self {
-            clients: cx.core.flows_of_clients(&cx.realm.id).await?,
+            clients: cx.gateway.flows_of_clients(&cx.realm.id).await?,
             identity_providers: cx.realm.identity_providers.clone(),
             policies: selected_flows(&cx.realm.settings),
         })
@@ -136,7 +136,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
     let page = Page::new("Create flow", "Start with an empty flow. Copying a built-in one is often quicker.")
         .crumb(cx.link("Authentication", "authentication"));
     form.serve(&cx, page, async |submission| {
-        let created = cx.core.admin().create_flow(&cx.actor, &cx.realm, &submission.input()?).await;
+        let created = cx.admin.create_flow(&submission.input()?).await;
         let id = created.map_err(|error| refused(error, "alias"))?;
         Ok(cx.done(&path!("authentication/flows/{}", id), "The flow is created. Add its steps."))
     })
@@ -158,7 +158,7 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     let page = frame(&cx, flow).await?.with_all(is_selected.then(|| Notice::warning(warning)));
     let form = Form::edit(current).fields(fields());
     form.serve(&cx, page, async |submission| {
-        let updated = cx.core.admin().update_flow(&cx.actor, &cx.realm, &flow.id, &submission.input()?).await;
+        let updated = cx.admin.update_flow(&flow.id, &submission.input()?).await;
         updated.map_err(|error| refused(error, "alias"))?;
         Ok(cx.saved())
     })
@@ -177,7 +177,7 @@ async fn copy(cx: Context) -> Result<Reply, Error> {
     let page =
         subpage(&cx, flow, "Copy flow", "The copy has the same steps, and runs only when you bind it.");
     form.serve(&cx, page, async |submission| {
-        let copied = cx.core.admin().copy_flow(&cx.actor, &cx.realm, &flow.alias, &submission.input()?).await;
+        let copied = cx.admin.copy_flow(&flow.alias, &submission.input()?).await;
         let id = copied.map_err(|error| refused(error, "newName"))?;
         Ok(cx.done(&path!("authentication/flows/{}", id), "The flow is copied."))
     })
@@ -199,11 +199,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
     }
     let page = subpage(&cx, flow, "Delete flow", format!("Delete the flow {}?", flow.alias));
     form.serve(&cx, page, async |_| {
-        cx.core
-            .admin()
-            .delete_flow(&cx.actor, &cx.realm, &flow.id)
-            .await
-            .map_err(|error| refused(error, ""))?;
+        cx.admin.delete_flow(&flow.id).await.map_err(|error| refused(error, ""))?;
         Ok(cx.done("authentication", format!("The flow {} is deleted.", flow.alias)))
     })
     .await

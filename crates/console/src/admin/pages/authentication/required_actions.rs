@@ -1,6 +1,6 @@
 //! The realm's required actions.
 
-use keyraft_management::{AdministrationExt as _, flows::MoveDirection};
+use keyraft_management::flows::MoveDirection;
 use keyraft_model::{EntityKind, ProviderDescriptor, RequiredAction, Support};
 use keyraft_realm::{flows::catalog, settings::required_actions::ACTIONS};
 
@@ -119,8 +119,7 @@ async fn register(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", PATH));
     let page = subpage(&cx, "Register action", "The action is enabled, and runs after the others.");
     form.serve(&cx, page, async |submission| {
-        let registered =
-            cx.core.admin().register_required_action(&cx.actor, &cx.realm, &submission.input()?).await;
+        let registered = cx.admin.register_required_action(&submission.input()?).await;
         registered.map_err(|error| refused(error, "providerId"))?;
         Ok(cx.done(PATH, "The action is registered."))
     })
@@ -144,10 +143,7 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
         .fields(config);
     let page = frame(&cx, action).with_all((!is_run(&action.provider_id)).then(|| Notice::warning(NOT_RUN)));
     form.serve(&cx, page, async |submission| {
-        cx.core
-            .admin()
-            .update_required_action(&cx.actor, &cx.realm, &action.alias, &submission.input()?)
-            .await?;
+        cx.admin.update_required_action(&action.alias, &submission.input()?).await?;
         Ok(cx.saved())
     })
     .await
@@ -162,7 +158,7 @@ async fn shift(cx: Context, direction: MoveDirection) -> Result<Reply, Error> {
         let priorities: Vec<_> = actions.iter().map(|action| action.priority).collect();
         let index = actions.iter().take_while(|other| other.alias != action.alias).count();
         check_move(&priorities, index, direction)?;
-        cx.core.admin().move_required_action(&cx.actor, &cx.realm, &action.alias, direction).await?;
+        cx.admin.move_required_action(&action.alias, direction).await?;
         Ok(cx.done(PATH, format!("{} is moved {word}.", name(action))))
     })
     .await
@@ -175,8 +171,7 @@ async fn reset(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Keep it", &action_path(action)));
     let page = subpage(&cx, name(action), format!("Reset the configuration of {}?", name(action)));
     form.serve(&cx, page, async |_| {
-        let cleared =
-            cx.core.admin().configure_required_action(&cx.actor, &cx.realm, &action.alias, None).await;
+        let cleared = cx.admin.configure_required_action(&action.alias, None).await;
         cleared.map_err(|error| refused(error, ""))?;
         Ok(cx.done(&action_path(action), "The configuration is reset."))
     })
@@ -190,7 +185,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         .consequence("Its settings are deleted.")
         .cancel(cx.link("Keep it", &action_path(action)));
     form.serve(&cx, subpage(&cx, name(action), format!("Unregister {}?", name(action))), async |_| {
-        cx.core.admin().delete_required_action(&cx.actor, &cx.realm, &action.alias).await?;
+        cx.admin.delete_required_action(&action.alias).await?;
         Ok(cx.done(PATH, format!("{} is unregistered.", name(action))))
     })
     .await

@@ -2,7 +2,6 @@
 
 use keyraft_core::auth::second_factor::{LISTS, SecondFactorRequirement};
 use keyraft_management::{
-    AdministrationExt as _,
     clients::{ClientPatch, ClientSearch},
     second_factor::MAX_AFFECTED,
 };
@@ -87,7 +86,7 @@ async fn of_realm(cx: Context) -> Result<Reply, Error> {
 async fn of_client(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let client = &view.client;
-    let is_read_only = cx.core.admin().view_client(&cx.actor, &cx.realm, client).await?.is_management;
+    let is_read_only = cx.admin.view_client(client).await?.is_management;
     let lede = format!("{} requires a second factor of {}.", client.client_id, subjects(&client.attributes));
     let page = Page::new(&client.client_id, lede)
         .crumb(cx.link("Second factor", PATH))
@@ -97,7 +96,7 @@ async fn of_client(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         check_names(&cx, &submission.body).await?;
         let patch = ClientPatch(submission.input()?);
-        cx.core.admin().patch_client(&cx.actor, &cx.realm, &view, &patch).await?;
+        cx.admin.patch_client(&view, &patch).await?;
         Ok(cx.saved())
     })
     .await
@@ -125,7 +124,7 @@ pub(super) fn subjects(attributes: &Attributes) -> &'static str {
 /// Refuses a role or group that does not exist. The admin API accepts one, because tools create a realm before its roles.
 async fn check_names(cx: &Context, body: &Value) -> Result<(), Error> {
     let attributes = attributes_of(body);
-    match cx.core.unknown_name_in(&cx.realm, &SecondFactorRequirement::parse(&attributes)?).await? {
+    match cx.gateway.unknown_name_in(&cx.realm, &SecondFactorRequirement::parse(&attributes)?).await? {
         Some((field, name)) => Err(invalid(field, format!("This realm has no {name}."))),
         None => Ok(()),
     }
@@ -138,7 +137,7 @@ async fn with_preview<'a>(cx: &Context, form: Form<'a>) -> Result<Form<'a>, Erro
         Ok(SecondFactorRequirement::Nobody) | Err(_) => return Ok(form.consequence("No user is affected.")),
         Ok(requirement) => requirement,
     };
-    if let Some((_, name)) = cx.core.unknown_name_in(&cx.realm, &requirement).await? {
+    if let Some((_, name)) = cx.gateway.unknown_name_in(&cx.realm, &requirement).await? {
         return Ok(
             form.consequence(format!("This realm has no {name}. With that name, everybody is affected."))
         );
@@ -147,8 +146,7 @@ async fn with_preview<'a>(cx: &Context, form: Form<'a>) -> Result<Form<'a>, Erro
     if !cx.has(Permission::ViewUsers) {
         return Ok(form);
     }
-    let (affected, has_more) =
-        cx.core.admin().preview_second_factor(&cx.actor, &cx.realm, &requirement).await?;
+    let (affected, has_more) = cx.admin.preview_second_factor(&requirement).await?;
     let lacking: Vec<_> =
         affected.iter().filter(|one| !one.has_factor).map(|one| one.user.username.as_str()).collect();
     let total = if has_more {
@@ -169,10 +167,9 @@ async fn with_preview<'a>(cx: &Context, form: Form<'a>) -> Result<Form<'a>, Erro
 
 /// Lists the clients with a requirement of their own, and then the first others that match the search.
 async fn clients(cx: &Context) -> Result<Section, Error> {
-    let mut clients = cx.core.admin().list_clients_with_second_factor(&cx.actor, &cx.realm).await?;
+    let mut clients = cx.admin.list_clients_with_second_factor().await?;
     let search = cx.search().map_or(ClientSearch::All, ClientSearch::Containing);
-    let found =
-        cx.core.admin().search_clients(&cx.actor, &cx.realm, search, 0, Some(MAX_NAMED.into())).await?;
+    let found = cx.admin.search_clients(search, 0, Some(MAX_NAMED.into())).await?;
     let others = found.into_iter().filter(|one| !one.is_management).map(|one| one.client);
     clients.extend(
         others.filter(|client| {

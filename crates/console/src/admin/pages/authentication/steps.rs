@@ -1,6 +1,6 @@
 //! Changes, moves and removes one step of a flow.
 
-use keyraft_management::{AdministrationExt as _, flows::MoveDirection};
+use keyraft_management::flows::MoveDirection;
 use keyraft_model::{AuthenticatorConfig, EntityKind, Flow, Requirement};
 use keyraft_realm::flows::{
     catalog,
@@ -195,8 +195,7 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
         .action(configure.button().only_if(placed.is_configurable()))
         .with_all(limitation.map(Notice::warning));
     form.serve(&cx, page, async |submission| {
-        let updated =
-            cx.core.admin().update_execution(&cx.actor, &cx.realm, placed.flow, &submission.input()?).await;
+        let updated = cx.admin.update_execution(placed.flow, &submission.input()?).await;
         updated.map_err(|error| refused(error, "displayName"))?;
         Ok(cx.done(&flow_path(placed.flow), "Your changes are saved."))
     })
@@ -211,8 +210,7 @@ async fn shift(cx: Context, direction: MoveDirection) -> Result<Reply, Error> {
     form.serve(&cx, page, async |_| {
         let priorities: Vec<_> = placed.parent.executions.iter().map(|step| step.priority).collect();
         check_move(&priorities, placed.step.index, direction)?;
-        let moved =
-            cx.core.admin().move_execution(&cx.actor, &cx.realm, &placed.step.execution.id, direction).await;
+        let moved = cx.admin.move_execution(&placed.step.execution.id, direction).await;
         moved.map_err(|error| refused(error, ""))?;
         Ok(cx.done(&flow_path(placed.flow), format!("{} is moved {word}.", placed.name())))
     })
@@ -233,7 +231,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
     }
     let lede = format!("Remove {} from {}?", placed.name(), placed.parent.alias);
     form.serve(&cx, flows::subpage(&cx, placed.flow, placed.name(), lede), async |_| {
-        let deleted = cx.core.admin().delete_execution(&cx.actor, &cx.realm, &placed.step.execution.id).await;
+        let deleted = cx.admin.delete_execution(&placed.step.execution.id).await;
         deleted.map_err(|error| refused(error, ""))?;
         Ok(cx.done(&flow_path(placed.flow), format!("{} is removed.", placed.name())))
     })

@@ -6,10 +6,7 @@ use keyraft_core::{
     authorization::representation::{ResourceInput, ScopeInput},
     identity::fine_grained::schema::EntityType,
 };
-use keyraft_management::{
-    AdministrationExt as _,
-    authorization::{EvaluationInput, TrialToken},
-};
+use keyraft_management::authorization::{EvaluationInput, TrialToken};
 use keyraft_oidc::example;
 use keyraft_realm::representation::input::{AttributesInput, Input as _, List};
 
@@ -110,12 +107,12 @@ async fn answer(server: &Server, values: &Value) -> Result<Page, Error> {
     let cx = &server.cx;
     let question = parse_body::<Question>(values)?;
     let input = request(server, &question).await?;
-    let admin = cx.core.admin();
-    let subject = admin.trial_subject(&cx.actor, &cx.realm, &server.client, &input).await?;
+    let subject = cx.admin.trial_subject(&server.client, &input).await?;
     let claims =
-        example::access_token(&cx.oidc, &cx.realm, &cx.origin, &subject.client, &subject.user).await?;
+        example::access_token(cx.gateway.oidc(), &cx.realm, &cx.origin, &subject.client, &subject.user)
+            .await?;
     let token = TrialToken { user: &subject.user, claims, ip: cx.origin.client_ip };
-    let result = admin.evaluate_authorization(&cx.actor, &cx.realm, &server.client, &input, token).await?;
+    let result = cx.admin.evaluate_authorization(&server.client, &input, token).await?;
     let user = if question.user_id.is_empty() { "The service account" } else { &question.user_id };
     let granted = result.results.iter().filter(|decision| decision.is_granted).count();
     let lede = match result.results.as_slice() {

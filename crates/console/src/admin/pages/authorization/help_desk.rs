@@ -24,7 +24,7 @@ pub(super) fn route() -> Route {
 
 /// Reports a help desk that every new user joins.
 pub(in crate::admin::pages) async fn finding(cx: &Context) -> Result<Option<Finding>, Error> {
-    if !cx.has(AUTHOR) || !cx.core.admin_permissions_enabled(&cx.realm) {
+    if !cx.has(AUTHOR) || !cx.gateway.admin_permissions_enabled(&cx.realm) {
         return Ok(None);
     }
     let desk = HelpDesk::read(cx, &cx.realm).await?;
@@ -37,7 +37,7 @@ pub(in crate::admin::pages) async fn finding(cx: &Context) -> Result<Option<Find
 }
 
 async fn show(cx: Context) -> Result<Reply, Error> {
-    let features = cx.core.features();
+    let features = cx.gateway.features();
     if features.admin_permissions != Some(AdminPermissions::V2) || !features.authorization {
         let needs = "A help desk needs the features admin-fine-grained-authz:v2 and authorization.";
         return Ok(Page::new("Help desk", needs).into());
@@ -83,7 +83,7 @@ fn first_form<'a>(cx: &Context) -> Form<'a> {
         .field(
             Field::toggle("adopt", "Use the group if it exists").hint("All its members join the help desk."),
         );
-    if cx.core.admin_permissions_enabled(&cx.realm) {
+    if cx.gateway.admin_permissions_enabled(&cx.realm) {
         return form;
     }
     form.consequence(

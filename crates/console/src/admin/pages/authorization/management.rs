@@ -11,7 +11,7 @@ const TAB: &str = "permissions";
 
 /// Whether the server runs version 1.
 pub(in crate::admin::pages) fn is_on(cx: &Context) -> bool {
-    cx.core.features().admin_permissions == Some(AdminPermissions::V1)
+    cx.gateway.features().admin_permissions == Some(AdminPermissions::V1)
 }
 
 /// The tab of the object at `base`.
@@ -71,7 +71,7 @@ pub(in crate::admin::pages) async fn serve(
     page: Page,
     protected: ProtectedEntity<'_>,
 ) -> Result<Reply, Error> {
-    let found = cx.core.management_permissions(&cx.actor, &cx.realm, protected).await?;
+    let found = cx.admin.management_permissions(protected).await?;
     let table = found.as_ref().map(|found| {
         let rows = found.scope_permissions.iter().map(|(scope, id)| {
             let link = cx.link(*scope, &(tab_path(&found.client) + &path!("/permissions/{}", id)));
@@ -89,7 +89,7 @@ pub(in crate::admin::pages) async fn serve(
     let form = Form::edit(json!({"enabled": found.is_some()})).consequence("A grantee also needs query-users, query-groups or query-clients to open the console and its lists.").field(switch);
     form.serve(cx, page.with_all(table), async |submission| {
         let is_on = submission.is_on("enabled");
-        cx.core.switch_management_permissions(&cx.actor, &cx.realm, protected, is_on).await?;
+        cx.admin.switch_management_permissions(protected, is_on).await?;
         Ok(cx.saved())
     })
     .await

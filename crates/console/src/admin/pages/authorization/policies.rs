@@ -2,7 +2,6 @@
 
 use keyraft_authz::evaluation::{is_supported, is_supported_with};
 use keyraft_core::authorization::representation::PolicyInput;
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     EntityKind,
     authorization::{EntityId, Logic, Policy, Rule},
@@ -178,10 +177,10 @@ pub(super) async fn save(
     }
     input.kind = Some(kind.to_owned());
     if let Some(stored) = stored {
-        cx.core.admin().update_authz_policy(&cx.actor, &cx.realm, &server.client, &stored.id, &input).await?;
+        cx.admin.update_authz_policy(&server.client, &stored.id, &input).await?;
         return Ok(cx.saved());
     }
-    let policy = cx.core.admin().create_authz_policy(&cx.actor, &cx.realm, &server.client, &input).await?;
+    let policy = cx.admin.create_authz_policy(&server.client, &input).await?;
     let (list, noun) = if matches!(kind, "resource" | "scope") {
         ("permissions", "permission")
     } else {
@@ -285,8 +284,7 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
 pub(super) async fn delete(cx: Context) -> Result<Reply, Error> {
     let server = Server::of(&cx).await?;
     let policy = server.policy()?;
-    let admin = cx.core.admin();
-    let delete = admin.delete_authz_policy(&cx.actor, &cx.realm, &server.client, &policy.id);
+    let delete = cx.admin.delete_authz_policy(&server.client, &policy.id);
     let tab = if policy.rule.is_permission() { "Permissions" } else { "Policies" };
     let id = EntityId::Policy(policy.id.clone());
     removal::confirm(&server, id, tab, &policy.name, &server.policy_path(policy), delete).await

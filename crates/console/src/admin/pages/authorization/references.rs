@@ -66,11 +66,11 @@ impl Kind {
         let realm = &cx.realm;
         Ok(match self {
             Self::User if cx.has(Permission::ViewUsers) => {
-                let found = cx.core.user(realm, &id.into()).await?;
+                let found = cx.gateway.user(realm, &id.into()).await?;
                 found.map(|record| (record.user.username.clone(), path!("users/{}", id)))
             }
             Self::Client if cx.has(Permission::ViewClients) => {
-                let found = cx.core.client_by_id(realm, &id.into()).await?;
+                let found = cx.gateway.client_by_id(realm, &id.into()).await?;
                 found.map(|view| (view.client.client_id.clone(), path!("clients/{}", id)))
             }
             Self::Role => describe_role(cx, id).await?,
@@ -110,13 +110,12 @@ impl Kind {
 
     /// Returns the id of the entity with that id or name.
     async fn find(self, cx: &Context, name: &str) -> Result<Option<String>, Error> {
-        let core = &cx.core;
         let realm = &cx.realm;
         Ok(match self {
             Self::User => find_user(cx, name).await?,
-            Self::Client => match core.client_by_id(realm, &name.into()).await? {
+            Self::Client => match cx.gateway.client_by_id(realm, &name.into()).await? {
                 Some(_) => Some(name.to_owned()),
-                None => core.client(realm, name).await?.map(|view| view.client.id.to_string()),
+                None => cx.gateway.client(realm, name).await?.map(|view| view.client.id.to_string()),
             },
             Self::Role => find_role(cx, name).await?,
             Self::Group => {
@@ -162,14 +161,14 @@ pub(super) fn check_length(field: &str, lines: usize) -> Result<(), Error> {
 }
 
 async fn find_user(cx: &Context, name: &str) -> Result<Option<String>, Error> {
-    if cx.core.user(&cx.realm, &name.into()).await?.is_some() {
+    if cx.gateway.user(&cx.realm, &name.into()).await?.is_some() {
         return Ok(Some(name.to_owned()));
     }
-    let mut found = cx.core.find_stored_user(&cx.realm, name).await?;
+    let mut found = cx.gateway.find_stored_user(&cx.realm, name).await?;
     if let (None, Some(client_id)) = (&found, name.strip_prefix("service-account-"))
-        && let Some(view) = cx.core.client(&cx.realm, client_id).await?
+        && let Some(view) = cx.gateway.client(&cx.realm, client_id).await?
     {
-        found = cx.core.service_account(&cx.realm, &view.client.id).await?;
+        found = cx.gateway.service_account(&cx.realm, &view.client.id).await?;
     }
     // That lookup also matches email addresses, which users choose themselves.
     let found = found.filter(|record| record.user.username == text::lower(name));
@@ -181,7 +180,7 @@ async fn describe_role(cx: &Context, id: &str) -> Result<Option<(String, String)
     let name = match &role.client {
         None => cx.has(Permission::ViewRealm).then(|| role.name.clone()),
         Some(client) if cx.has(Permission::ViewClients) => {
-            let view = cx.core.client_by_id(&cx.realm, client).await?;
+            let view = cx.gateway.client_by_id(&cx.realm, client).await?;
             view.map(|view| format!("{}/{}", view.client.client_id, role.name))
         }
         Some(_) => None,
@@ -195,7 +194,7 @@ async fn find_role(cx: &Context, name: &str) -> Result<Option<String>, Error> {
         return Ok(Some(role.id.to_string()));
     }
     for (at, _) in name.match_indices('/').take(MAX_SPLITS) {
-        if let Some(view) = cx.core.client(&cx.realm, &name[..at]).await?
+        if let Some(view) = cx.gateway.client(&cx.realm, &name[..at]).await?
             && let Some(role) = roles.find_by_name(Some(&view.client.id), &name[at + 1..])
         {
             return Ok(Some(role.id.to_string()));

@@ -1,7 +1,6 @@
 //! The resources of a resource server.
 
 use keyraft_core::authorization::representation::ResourceInput;
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::authorization::{EntityId, Resource};
 
 use super::{
@@ -90,8 +89,7 @@ pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
         if let Some(owner) = input.owner.as_mut().and_then(|owner| owner.id.as_mut()) {
             *owner = Kind::User.id(&cx, "owner", owner).await?;
         }
-        let resource =
-            cx.core.admin().create_authz_resource(&cx.actor, &cx.realm, &server.client, &input).await?;
+        let resource = cx.admin.create_authz_resource(&server.client, &input).await?;
         let page = server.path(&path!("resources/{}", resource.id.unwrap_or_default()));
         Ok(cx.done(&page, format!("The resource {} is created.", input.name.unwrap_or_default())))
     })
@@ -124,10 +122,7 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     });
     let form = with_fields(&server, Form::edit(current));
     form.serve(&cx, page, async |submission| {
-        cx.core
-            .admin()
-            .update_authz_resource(&cx.actor, &cx.realm, &server.client, &resource.id, &submission.input()?)
-            .await?;
+        cx.admin.update_authz_resource(&server.client, &resource.id, &submission.input()?).await?;
         Ok(cx.saved())
     })
     .await
@@ -136,8 +131,7 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
 pub(super) async fn delete(cx: Context) -> Result<Reply, Error> {
     let server = Server::of(&cx).await?;
     let resource = server.resource()?;
-    let admin = cx.core.admin();
-    let delete = admin.delete_authz_resource(&cx.actor, &cx.realm, &server.client, &resource.id);
+    let delete = cx.admin.delete_authz_resource(&server.client, &resource.id);
     let id = EntityId::Resource(resource.id.clone());
     removal::confirm(&server, id, "Resources", &resource.name, &server.resource_path(resource), delete).await
 }

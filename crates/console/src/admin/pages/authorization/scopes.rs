@@ -1,6 +1,5 @@
 //! The scopes of a resource server.
 
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     Conflict,
     authorization::{EntityId, Scope},
@@ -59,11 +58,7 @@ pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
         if let Some(taken) = server.set.scope_by_name(submission.text("name")) {
             return Err(Error::Conflict { what: Conflict::Scope, name: taken.name.clone() });
         }
-        let scope = cx
-            .core
-            .admin()
-            .create_authz_scope(&cx.actor, &cx.realm, &server.client, &submission.input()?)
-            .await?;
+        let scope = cx.admin.create_authz_scope(&server.client, &submission.input()?).await?;
         let page = server.path(&path!("scopes/{}", scope.id.unwrap_or_default()));
         Ok(cx.done(&page, format!("The scope {} is created.", submission.text("name"))))
     })
@@ -83,10 +78,7 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
         .with(Facts::new().with("Id", Text::id(&scope.id)).with("Permissions", first_few(permissions)));
     let form = Form::edit(json!(scope)).fields(fields());
     form.serve(&cx, page, async |submission| {
-        cx.core
-            .admin()
-            .update_authz_scope(&cx.actor, &cx.realm, &server.client, &scope.id, &submission.input()?)
-            .await?;
+        cx.admin.update_authz_scope(&server.client, &scope.id, &submission.input()?).await?;
         Ok(cx.saved())
     })
     .await
@@ -102,8 +94,7 @@ pub(super) async fn delete(cx: Context) -> Result<Reply, Error> {
         let advice = Text::from("Remove it from these resources first: ") + first_few(resources) + ".";
         return Ok(page.with(Notice::warning(advice)).into());
     }
-    let admin = cx.core.admin();
-    let delete = admin.delete_authz_scope(&cx.actor, &cx.realm, &server.client, &scope.id);
+    let delete = cx.admin.delete_authz_scope(&server.client, &scope.id);
     let id = EntityId::Scope(scope.id.clone());
     removal::confirm(&server, id, "Scopes", &scope.name, &server.scope_path(scope), delete).await
 }

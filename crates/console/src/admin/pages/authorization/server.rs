@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use keyraft_authz::PolicySet;
 use keyraft_core::{ClientView, identity::fine_grained::schema};
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     AuthzScopeId, EntityKind, PolicyId, ResourceId,
     authorization::{Policy, Resource, Scope},
@@ -44,17 +43,17 @@ impl Server {
     pub(super) async fn of(cx: &Context) -> Result<Self, Error> {
         let is_admin = !cx.parameters.contains_key("client-uuid");
         let client = if is_admin {
-            let id = schema::client_of(&cx.realm).filter(|_| cx.core.admin_permissions_enabled(&cx.realm));
+            let id = schema::client_of(&cx.realm).filter(|_| cx.gateway.admin_permissions_enabled(&cx.realm));
             let id = id.ok_or(Error::NotFound(EntityKind::Page))?;
-            cx.core.client_by_id(&cx.realm, &id).await?.ok_or(Error::NotFound(EntityKind::Client))?
+            cx.gateway.client_by_id(&cx.realm, &id).await?.ok_or(Error::NotFound(EntityKind::Client))?
         } else {
             cx.client().await?
         };
         if !is_admin && schema::is_admin_permissions_client(&cx.realm, &client.client.id) {
             return Err(Error::NotFound(EntityKind::Page));
         }
-        let set = cx.core.admin().view_resource_server(&cx.actor, &cx.realm, &client).await?;
-        let scripts = cx.core.policy_scripts(&cx.realm, &client.client.id).await?;
+        let set = cx.admin.view_resource_server(&client).await?;
+        let scripts = cx.gateway.policy_scripts(&cx.realm, &client.client.id).await?;
         Ok(Self { cx: cx.clone(), client, set, is_admin, scripts })
     }
 

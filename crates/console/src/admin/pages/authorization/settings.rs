@@ -1,7 +1,6 @@
 //! The settings of a resource server, and its import and export.
 
 use keyraft_core::authorization::representation::ResourceServerInput;
-use keyraft_management::AdministrationExt as _;
 use keyraft_realm::representation::{input::Input as _, json};
 
 use super::server::Server;
@@ -33,10 +32,7 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
         .action(server.link("Export…", "export").button());
     let form = Form::edit(json!(server.set.server)).fields(fields());
     form.serve(&cx, page, async |submission| {
-        cx.core
-            .admin()
-            .update_resource_server(&cx.actor, &cx.realm, &server.client, &submission.input()?)
-            .await?;
+        cx.admin.update_resource_server(&server.client, &submission.input()?).await?;
         Ok(cx.saved())
     })
     .await
@@ -59,7 +55,7 @@ pub(super) async fn import(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let document = read_upload(&submission, |bytes| json::object(bytes, ResourceServerInput::CLASS))?;
         let input = ResourceServerInput::from_object(document)?;
-        cx.core.admin().import_resource_server(&cx.actor, &cx.realm, &server.client, &input).await?;
+        cx.admin.import_resource_server(&server.client, &input).await?;
         Ok(cx.done(&server.path("resources"), "The file is imported."))
     })
     .await
@@ -74,7 +70,7 @@ pub(super) async fn export(cx: Context) -> Result<Reply, Error> {
         .cancel(server.link("Back", "settings"));
     let page = server.subpage("Settings", "Export", "Export the authorization settings as JSON.");
     form.serve(&cx, page, async |_| {
-        let exported = cx.core.admin().export_resource_server(&cx.actor, &cx.realm, &server.client).await?;
+        let exported = cx.admin.export_resource_server(&server.client).await?;
         let name = format!("{}-authorization.json", server.client.client.client_id);
         Ok(Reply::download(&name, "application/json", format!("{:#}\n", json!(exported))))
     })

@@ -1,6 +1,5 @@
 //! Reads and replaces a realm's policies or profiles. The admin API stores each of them as one list.
 
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ClientPolicy, ClientProfile, EntityKind, JsonObject, client_policy::PolicyList};
 use keyraft_realm::client_policies::{global_profiles, input::ClientProfilesInput};
 
@@ -169,7 +168,7 @@ impl List {
     pub(super) async fn save(&self, cx: &Context, entries: &[Value]) -> Result<(), Error> {
         let body = json!({self.kind.name(): entries});
         if self.is_policies() {
-            return cx.core.admin().set_client_policies(&cx.actor, &cx.realm, &parse_body(&body)?).await;
+            return cx.admin.set_client_policies(&parse_body(&body)?).await;
         }
         let input: ClientProfilesInput = parse_body(&body)?;
         let profiles = input.profiles.as_deref().unwrap_or_default();
@@ -189,7 +188,7 @@ impl List {
                 "Give every executor a configuration in the JSON, even if it is {}.",
             ));
         }
-        cx.core.admin().set_client_profiles(&cx.actor, &cx.realm, &input).await
+        cx.admin.set_client_profiles(&input).await
     }
 
     /// Serves a form whose body `apply` turns into the new list. `done` is the reply once that is saved.

@@ -1,6 +1,5 @@
 //! Initial access tokens, which let an application register clients.
 
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{EntityKind, InitialAccess, UnixMs};
 
 use super::frame;
@@ -81,8 +80,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         ])
         .cancel(cx.link("Cancel", LIST));
     form.serve(&cx, page(&cx, "Create token", "Let an application register clients."), async |submission| {
-        let (_, token) =
-            cx.core.admin().create_initial_access(&cx.actor, &cx.realm, &submission.input()?).await?;
+        let (_, token) = cx.admin.create_initial_access(&submission.input()?).await?;
         let page = page(&cx, "Initial access token", "Copy the token now. It is not shown again.")
             .action(cx.link("Done", LIST).primary())
             .with(Code::new("the initial access token", token))
@@ -101,7 +99,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         .consequence("The clients that it registered stay.")
         .cancel(cx.link("Keep it", LIST));
     form.serve(&cx, page(&cx, "Delete token", "Delete this initial access token?"), async |_| {
-        cx.core.admin().delete_initial_access(&cx.actor, &cx.realm, &token.id).await?;
+        cx.admin.delete_initial_access(&token.id).await?;
         Ok(cx.done(LIST, "The initial access token is deleted."))
     })
     .await

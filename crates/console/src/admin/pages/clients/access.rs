@@ -37,7 +37,7 @@ pub(super) async fn unknown_names(cx: &Context, client: &Client) -> Result<Optio
     let listed = client.attribute(AccessList::ClientRoles.attribute()).unwrap_or_default();
     let roles = cx.realm.roles.iter().filter(|role| listed.contains(&role.name));
     let owners: Vec<_> = roles.filter_map(|role| role.client.clone()).collect();
-    let ids = cx.core.client_ids(&cx.realm, owners).await?;
+    let ids = cx.gateway.client_ids(&cx.realm, owners).await?;
     let client_id = |id: &_| ids.get(id).map(String::as_str);
     let unknown = client_access::unknown_names(client, cx.realm.roles.iter(), &cx.realm.groups, client_id);
     Ok((!unknown.is_empty()).then(|| {
@@ -53,7 +53,7 @@ pub(in crate::admin::pages) async fn refusal(
 ) -> Result<Option<Notice>, Error> {
     let text = match user {
         Some(user) => {
-            let cause = cx.core.check_client_access(&cx.realm, client, user).await?.err();
+            let cause = cx.gateway.check_client_access(&cx.realm, client, user).await?.err();
             cause.map(|cause| format!("{} would be refused: {cause}.", user.user.username))
         }
         None => client_access::is_restricted(client)

@@ -1,7 +1,7 @@
 //! The Agents tab: whether users can delegate at a client, and the servers for which it gets identity assertion grants.
 
 use keyraft_core::ClientView;
-use keyraft_management::{AdministrationExt as _, client_scopes::ScopeList};
+use keyraft_management::client_scopes::ScopeList;
 use keyraft_model::{Client, EntityKind, client_attribute::IDENTITY_ASSERTIONS};
 use keyraft_realm::{
     delegation::ActorKind,
@@ -33,18 +33,18 @@ fn question(cx: &Context, client: &Client, title: &str, lede: String) -> Page {
 
 async fn show(cx: Context) -> Result<Page, Error> {
     let view = cx.client().await?;
-    let client = &cx.core.admin().view_client(&cx.actor, &cx.realm, &view.client).await?.client;
+    let client = &cx.admin.view_client(&view.client).await?.client;
     Ok(frame(&cx, &view).await?.with(delegation(&cx, client)).with(servers(&cx, client)))
 }
 
 fn delegation(cx: &Context, client: &Client) -> Section {
     let delegates = |id| cx.realm.scope_parameters.get(id).is_some_and(|rules| rules.actor().is_some());
     let is_allowed = client.consent_required && client.optional_client_scopes.iter().any(delegates);
-    let has_feature = cx.core.features().delegation;
+    let has_feature = cx.gateway.features().delegation;
     let state = match (has_feature, is_allowed) {
         (false, _) => "Delegation is off. Start the server with --features=token-exchange-delegation.",
         (true, false) => "Users cannot let a client or another user act for them when they sign in here.",
-        (true, true) if !cx.core.admin_permissions_enabled(&cx.realm) => {
+        (true, true) if !cx.gateway.admin_permissions_enabled(&cx.realm) => {
             "Nobody can act for a user yet: switch on admin permissions, and grant the actor the scope delegate."
         }
         (true, true) => {
@@ -93,7 +93,7 @@ async fn allow_delegation(cx: Context) -> Result<Reply, Error> {
         .consequence("It asks users for consent.")
         .cancel(cx.link("Cancel", &tab(client)));
     form.serve(&cx, page, async |_| {
-        if !cx.core.is_finalized() {
+        if !cx.gateway.is_finalized() {
             return Err(invalid("", "Delegation needs a finalized upgrade: run keyraft db finalize."));
         }
         settings::patch(&cx, &view, &json!({"consentRequired": true})).await?;
@@ -107,16 +107,15 @@ async fn allow_delegation(cx: Context) -> Result<Reply, Error> {
 
 /// Gives a client a delegation scope, which is created first if the realm lacks it.
 async fn add_scope(cx: &Context, client: &Client, kind: ActorKind) -> Result<(), Error> {
-    let admin = cx.core.admin();
     let id = if let Some(scope) = cx.realm.scope_by_name(&kind.scope_name()) {
         scope.id.clone()
     } else {
         let input = serde_json::from_value(kind.client_scope())
             .map_err(|error| Error::Internal(error.to_string()))?;
-        admin.create_client_scope(&cx.actor, &cx.realm, &input).await?.id
+        cx.admin.create_client_scope(&input).await?.id
     };
-    let realm = cx.core.realm_by_id(&cx.realm.id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
-    admin.add_client_scope(&cx.actor, &realm, &client.id, &id, ScopeList::Optional).await
+    let realm = cx.gateway.realm_by_id(&cx.realm.id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+    cx.admin.with_realm(&realm).add_client_scope(&client.id, &id, ScopeList::Optional).await
 }
 
 async fn save_rules(cx: &Context, view: &ClientView, rules: &[AssertionRule]) -> Result<(), Error> {

@@ -4,7 +4,6 @@ use keyraft_core::{
     ClientView,
     identity::fine_grained::{ProtectedEntity, schema::is_admin_permissions_client},
 };
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Client, EntityKind};
 
 use super::{CLIENT, below, client_path, frame, is_management, settings, subpage, title};
@@ -27,7 +26,7 @@ pub(super) fn routes() -> Vec<Route> {
 
 /// Whether a client has the tab. One that holds admin roles also holds the admin permissions of version 1.
 pub(super) fn has_tab(cx: &Context, client: &Client, is_management: bool) -> bool {
-    cx.core.features().authorization
+    cx.gateway.features().authorization
         && client.is_openid_connect()
         && (!is_management || management::is_on(cx))
         && !is_admin_permissions_client(&cx.realm, &client.id)
@@ -49,9 +48,9 @@ async fn overview(cx: Context) -> Result<Page, Error> {
     let client = &view.client;
     let page = frame(&cx, &view).await?;
     let button = |text: &str, rest: &str| cx.link(text, &client_path(client, rest)).button();
-    if cx.core.resource_server(&cx.realm, &view).await?.is_some() {
+    if cx.gateway.resource_server(&cx.realm, &view).await?.is_some() {
         let disable = button("Turn off…", "/authorization/disable").dialog().only_if(!is_management);
-        let parts = match cx.core.admin().view_resource_server(&cx.actor, &cx.realm, &view).await {
+        let parts = match cx.admin.view_resource_server(&view).await {
             Ok(_) => authorization::parts(&cx, &client.id),
             Err(Error::Denied(_)) => {
                 Rows::default().with("You need the role view-authorization to see more.", [])

@@ -1,6 +1,6 @@
 //! The Branding tab: the login theme and branding that replace the realm's while users sign in to a client.
 
-use keyraft_management::{AdministrationExt as _, branding_images::ImageInfo};
+use keyraft_management::branding_images::ImageInfo;
 use keyraft_model::{Client, JsonObject, branding::ThemeKind, client_attribute};
 
 use super::{
@@ -34,7 +34,7 @@ pub(super) fn groups(images: &[ImageInfo]) -> Groups {
 async fn edit(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let client = &view.client;
-    let images = cx.core.admin().list_branding_images(&cx.actor, &cx.realm).await?;
+    let images = cx.admin.list_branding_images().await?;
     let form = settings::form(&cx, client, groups(&images), JsonObject::new()).await?;
     let form = form.map_body(|patch| branding::check(&client.attributes, &patch).map(|()| patch));
     let typed =

@@ -1,6 +1,5 @@
 //! "Add a client": asks for the kind of application, and then only for what that kind needs.
 
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     Conflict,
     client_attribute::{PKCE_CODE_CHALLENGE_METHOD, POST_LOGOUT_REDIRECT_URIS},
@@ -33,8 +32,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
             groups::check(&cx, SEND_GROUPS)?;
         }
         let input = parse_body(&representation(&submission.body))?;
-        let client =
-            cx.core.admin().create_client(&cx.actor, &cx.realm, &input).await.map_err(at_client_id)?;
+        let client = cx.admin.create_client(&input).await.map_err(at_client_id)?;
         if submission.is_on(SEND_GROUPS)
             && let Err(error) = groups::send(&cx, &client).await
         {

@@ -1,6 +1,5 @@
 //! The Credentials tab: client authentication, the secret and the registration access token.
 
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     Client, HasSettings as _, JsonObject, Setting, UnixMs, client_attribute as names, secrets::vault_key,
 };
@@ -87,7 +86,7 @@ pub(super) fn fields() -> Vec<Field> {
 /// The form of the tab. On a server with a vault, it can also name the entry that holds the secret.
 async fn form<'a>(cx: &Context, client: &Client) -> Result<Form<'a>, Error> {
     let mut groups = vec![("Client authentication", fields())];
-    if client.public_client || !cx.core.vault.is_configured() {
+    if client.public_client || !cx.gateway.vault().is_configured() {
         return settings::form(cx, client, groups, JsonObject::new()).await;
     }
     let hint =
@@ -153,7 +152,7 @@ fn date(client: &Client, words: &str, name: Setting<Option<i64>>) -> Option<Text
 
 fn secret_state(cx: &Context, client: &Client) -> Text {
     let origin = match client.secret.as_deref().filter(|secret| vault_key(secret).is_some()) {
-        Some(expression) => Some(match cx.core.vault.resolve(&cx.realm.name, expression) {
+        Some(expression) => Some(match cx.gateway.vault().resolve(&cx.realm.name, expression) {
             Ok(_) => Text::from("read from the vault"),
             Err(error) => Text::from("cannot be read: ") + error.reason(),
         }),
@@ -165,7 +164,7 @@ fn secret_state(cx: &Context, client: &Client) -> Text {
 
 /// Returns the client's secret, unless it has none or the administrator may not read it.
 pub(super) async fn readable_secret(cx: &Context, client: &Client) -> Result<Option<String>, Error> {
-    let visible = cx.core.admin().visible_client(&cx.actor, &cx.realm, client).await?.client.secret;
+    let visible = cx.admin.visible_client(client).await?.client.secret;
     Ok(visible.filter(|secret| client.secret.as_ref() == Some(secret)))
 }
 
@@ -214,10 +213,7 @@ async fn rotate(cx: Context) -> Result<Reply, Error> {
         form = form.consequence("The secret that was rotated earlier stops working at once.");
     }
     form.serve(&cx, page, async |submission| {
-        cx.core
-            .admin()
-            .renew_client_secret(&cx.actor, &cx.realm, &view, Some(grace(&submission.body)))
-            .await?;
+        cx.admin.renew_client_secret(&view, Some(grace(&submission.body))).await?;
         Ok(cx.done(&client_path(client, "/credentials/secret"), "The secret is rotated."))
     })
     .await
@@ -233,7 +229,7 @@ async fn regenerate(cx: Context) -> Result<Reply, Error> {
         .consequence("The application cannot get or refresh tokens until it has the new one.")
         .cancel(cx.link("Keep it", &client_path(client, "/credentials")));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().renew_client_secret(&cx.actor, &cx.realm, &view, Some(0)).await?;
+        cx.admin.renew_client_secret(&view, Some(0)).await?;
         Ok(cx.done(&client_path(client, "/credentials/secret"), "The secret is replaced."))
     })
     .await
@@ -250,7 +246,7 @@ async fn delete_rotated(cx: Context) -> Result<Reply, Error> {
         .consequence("The current secret keeps working.")
         .cancel(cx.link("Keep it", &back));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().drop_rotated_secret(&cx.actor, &cx.realm, &view).await?;
+        cx.admin.drop_rotated_secret(&view).await?;
         Ok(cx.done(&back, "The rotated secret is deleted."))
     })
     .await
@@ -266,7 +262,7 @@ async fn registration_token(cx: Context) -> Result<Reply, Error> {
         .consequence("A previous token stops working.")
         .cancel(cx.link("Cancel", &back));
     form.serve(&cx, page(format!("Issue a registration access token for {}?", title(client))), async |_| {
-        let (_, token) = cx.core.admin().renew_registration_token(&cx.actor, &cx.realm, client).await?;
+        let (_, token) = cx.admin.renew_registration_token(client).await?;
         let page = page("Copy the token now. It is not shown again.".to_owned())
             .action(cx.link("Back to credentials", &back).button());
         Ok(page.with(Code::new("the registration access token", token)).into())

@@ -1,9 +1,6 @@
 //! The deleted clients that can be restored.
 
-use keyraft_management::{
-    AdministrationExt as _,
-    clients::deleted::{DeletedClientSummary, RETENTION, RETENTION_DAYS},
-};
+use keyraft_management::clients::deleted::{DeletedClientSummary, RETENTION, RETENTION_DAYS};
 
 use crate::admin::prelude::*;
 
@@ -26,8 +23,7 @@ pub(super) fn routes() -> Vec<Route> {
 
 async fn list(cx: Context) -> Result<Page, Error> {
     let paging = Paging::of(&cx);
-    let found =
-        cx.core.admin().list_deleted_clients(&cx.actor, &cx.realm, paging.offset(), Paging::LIMIT).await?;
+    let found = cx.admin.list_deleted_clients(paging.offset(), Paging::LIMIT).await?;
     let (found, pager) = paging.queried(&cx, found);
     let row = |client: &DeletedClientSummary| {
         let link = |text, action| {
@@ -54,7 +50,7 @@ fn question(cx: &Context, title: &str, lede: String) -> Page {
 
 async fn restore(cx: Context) -> Result<Reply, Error> {
     let id = &cx.parameter("id").into();
-    let copy = cx.core.admin().deleted_client(&cx.actor, &cx.realm, id).await?;
+    let copy = cx.admin.deleted_client(id).await?;
     let name = &copy.client.client_id;
     let users: usize = copy.roles.iter().map(|role| role.users.len()).sum();
     let groups: usize = copy.roles.iter().map(|role| role.groups.len()).sum();
@@ -79,7 +75,7 @@ async fn restore(cx: Context) -> Result<Reply, Error> {
         .fold(Form::action(format!("Restore {name}")), Form::consequence)
         .cancel(cx.link("Cancel", PATH));
     form.serve(&cx, question(&cx, "Restore", format!("Restore {name}?")), async |_| {
-        let restored = cx.core.admin().restore_client(&cx.actor, &cx.realm, id).await?;
+        let restored = cx.admin.restore_client(id).await?;
         let message = format!("The client {name} is restored. {}", restored.warnings.join(" "));
         Ok(cx.done(&path!("clients/{}", restored.id), message.trim_end()))
     })
@@ -88,12 +84,12 @@ async fn restore(cx: Context) -> Result<Reply, Error> {
 
 async fn purge(cx: Context) -> Result<Reply, Error> {
     let id = &cx.parameter("id").into();
-    let name = cx.core.admin().deleted_client(&cx.actor, &cx.realm, id).await?.client.client_id;
+    let name = cx.admin.deleted_client(id).await?.client.client_id;
     let form = Form::destructive(format!("Delete {name} for good"))
         .consequence("It cannot be restored afterwards.")
         .cancel(cx.link("Cancel", PATH));
     form.serve(&cx, question(&cx, "Delete for good", format!("Delete the copy of {name}?")), async |_| {
-        cx.core.admin().purge_deleted_client(&cx.actor, &cx.realm, id).await?;
+        cx.admin.purge_deleted_client(id).await?;
         Ok(cx.done(PATH, format!("The copy of {name} is deleted.")))
     })
     .await

@@ -3,7 +3,7 @@
 //! The client gets the client scope `groups` as a default scope. The claim then comes whether or not the application
 //! asks for that scope, and asking is no error.
 
-use keyraft_management::{AdministrationExt as _, client_scopes::ScopeList};
+use keyraft_management::client_scopes::ScopeList;
 use keyraft_model::{Client, EntityKind, ProtocolMapper, setting::mapper_config};
 
 use super::{below, client_path, operation, setup::copyable, subpage, title};
@@ -55,17 +55,16 @@ pub(super) fn check(cx: &Context, field: &'static str) -> Result<(), Error> {
 
 /// Gives a client the client scope, which is created if the realm lacks it.
 pub(super) async fn send(cx: &Context, client: &Client) -> Result<(), Error> {
-    let admin = cx.core.admin();
     let scope = match cx.realm.scope_by_name(GROUPS) {
         Some(scope) => scope.id.clone(),
-        None => admin.create_client_scope(&cx.actor, &cx.realm, &parse_body(&new_scope())?).await?.id,
+        None => cx.admin.create_client_scope(&parse_body(&new_scope())?).await?.id,
     };
-    let realm = cx.core.realm_by_id(&cx.realm.id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+    let realm = cx.gateway.realm_by_id(&cx.realm.id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
     // A scope that the client has as an optional one would stay optional.
     if client.optional_client_scopes.contains(&scope) {
-        admin.remove_client_scope(&cx.actor, &realm, &client.id, &scope, ScopeList::Optional).await?;
+        cx.admin.with_realm(&realm).remove_client_scope(&client.id, &scope, ScopeList::Optional).await?;
     }
-    admin.add_client_scope(&cx.actor, &realm, &client.id, &scope, ScopeList::Default).await
+    cx.admin.with_realm(&realm).add_client_scope(&client.id, &scope, ScopeList::Default).await
 }
 
 fn new_scope() -> Value {

@@ -2,7 +2,6 @@
 
 use keyraft_crypto::{Secret, digest, encoding, keystore::KeystoreError};
 use keyraft_management::{
-    AdministrationExt as _,
     clients::ClientKeys,
     key_files::{self, KEYSTORE_FORMATS, KeyFileError, KeystoreEntry},
 };
@@ -68,7 +67,7 @@ async fn keys(cx: Context) -> Result<Reply, Error> {
     let is_changeable = !is_management(&cx, client).await?;
     let mut page = frame(&cx, &view).await?.with_all(client.is_openid_connect().then(|| source(client)));
     for (prefix, heading) in prefixes(client) {
-        let keys = cx.core.admin().client_keys(&cx.actor, &cx.realm, client, prefix).await?;
+        let keys = cx.admin.client_keys(client, prefix).await?;
         let link = |text: &str, action: &str| {
             let path = client_path(client, &format!("/keys/{prefix}/{action}"));
             cx.link(text, &path).button().only_if(is_changeable)
@@ -151,8 +150,7 @@ async fn generate(cx: Context) -> Result<Reply, Error> {
         .cancel(back(&cx, client));
     form.serve(&cx, page, async |submission| {
         let input = submission.input()?;
-        let file =
-            cx.core.admin().generate_client_keystore(&cx.actor, &cx.realm, &view, prefix, &input).await?;
+        let file = cx.admin.generate_client_keystore(&view, prefix, &input).await?;
         Ok(keystore_file(&submission, file))
     })
     .await
@@ -169,7 +167,7 @@ async fn generate_stored(cx: Context) -> Result<Reply, Error> {
         .consequence(REPLACES)
         .cancel(back(&cx, client));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().generate_client_keys(&cx.actor, &cx.realm, &view, prefix).await?;
+        cx.admin.generate_client_keys(&view, prefix).await?;
         Ok(cx.done(&client_path(client, "/keys"), "The key is generated."))
     })
     .await
@@ -221,10 +219,7 @@ async fn upload(cx: Context) -> Result<Reply, Error> {
             };
             invalid(field, format!("The file cannot be used: {error}."))
         })?;
-        cx.core
-            .admin()
-            .upload_client_keys(&cx.actor, &cx.realm, &view, prefix, &keys.into_client_keys())
-            .await?;
+        cx.admin.upload_client_keys(&view, prefix, &keys.into_client_keys()).await?;
         Ok(cx.done(&client_path(client, "/keys"), "The key is stored."))
     })
     .await
@@ -234,16 +229,14 @@ async fn download(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let client = &view.client;
     let prefix = prefix(&cx, &view.client)?;
-    let has_private_key =
-        cx.core.admin().client_keys(&cx.actor, &cx.realm, client, prefix).await?.private_key.is_some();
+    let has_private_key = cx.admin.client_keys(client, prefix).await?.private_key.is_some();
     let contents = if has_private_key { "private key" } else { "certificate" };
     let page = subpage(&cx, client, "Download key", format!("Download the {contents} of {}.", title(client)));
     let form =
         Form::query("Download keystore").fields(keystore_fields(has_private_key)).cancel(back(&cx, client));
     form.serve(&cx, page, async |submission| {
         let input = submission.input()?;
-        let file =
-            cx.core.admin().export_client_keystore(&cx.actor, &cx.realm, client, prefix, &input).await?;
+        let file = cx.admin.export_client_keystore(client, prefix, &input).await?;
         Ok(keystore_file(&submission, file))
     })
     .await

@@ -1,7 +1,6 @@
 //! Revocation of a client's tokens, and the cluster nodes of an application with a Keycloak adapter.
 
-use keyraft_core::services::admin_urls::{AdminAction, notify_clients};
-use keyraft_management::AdministrationExt as _;
+use keyraft_core::services::admin_urls::AdminAction;
 use keyraft_model::{Client, EntityKind, UnixMs};
 
 use super::{CLIENT, below, client_path, is_management, operation, settings, subpage, title};
@@ -41,7 +40,7 @@ async fn revoke(cx: Context) -> Result<Reply, Error> {
 
 async fn list(cx: Context) -> Result<Page, Error> {
     let view = cx.client().await?;
-    let client = &cx.core.admin().view_client(&cx.actor, &cx.realm, &view.client).await?.client;
+    let client = &cx.admin.view_client(&view.client).await?.client;
     let is_changeable = !is_management(&cx, client).await?;
     let link = |text: &str, rest: &str| cx.link(text, &client_path(client, rest));
     let mut hosts: Vec<_> = client.registered_nodes().collect();
@@ -89,7 +88,7 @@ async fn register(cx: Context) -> Result<Reply, Error> {
         .hint("A host name or IPv4 address. It replaces the host in the admin URL.");
     let form = Form::action("Register node").field(field.required()).cancel(cx.link("Cancel", &back));
     form.serve(&cx, page, async |submission| {
-        cx.core.admin().add_client_node(&cx.actor, &cx.realm, client, submission.text("node")).await?;
+        cx.admin.add_client_node(client, submission.text("node")).await?;
         Ok(cx.done(&back, "The node is registered."))
     })
     .await
@@ -106,7 +105,7 @@ async fn remove(cx: Context) -> Result<Reply, Error> {
         .api_calls(|_| vec![ApiCall::new("DELETE", path!("clients/{}/nodes/{}", client.id, host))])
         .cancel(cx.link("Keep it", &back));
     form.serve(&cx, subpage(&cx, client, "Remove node", format!("Remove the node {host}?")), async |_| {
-        cx.core.admin().remove_client_node(&cx.actor, &cx.realm, client, host).await?;
+        cx.admin.remove_client_node(client, host).await?;
         Ok(cx.done(&back, "The node is removed."))
     })
     .await
@@ -121,8 +120,8 @@ async fn test(cx: Context) -> Result<Reply, Error> {
         .api_calls(|_| vec![ApiCall::new("GET", client_path(client, "/test-nodes-available"))])
         .cancel(cx.link("Cancel", &client_path(client, "/nodes")));
     form.serve(&cx, page, async |_| {
-        let requests = notify_clients(&cx.core, &cx.realm, [client], |_| AdminAction::Test);
-        let result = cx.core.admin().test_client_nodes(&cx.actor, &cx.realm, client, requests).await?;
+        let requests = cx.gateway.notify_clients(&cx.realm, [client], |_| AdminAction::Test);
+        let result = cx.admin.test_client_nodes(client, requests).await?;
         Ok(results(&cx, client, "Test availability", &result).into())
     })
     .await
@@ -136,9 +135,10 @@ async fn push(cx: Context) -> Result<Reply, Error> {
         .consequence("Keyraft sends the client's not-before time to the admin URL, on each registered node.")
         .cancel(cx.link("Cancel", &client_path(client, "/nodes")));
     form.serve(&cx, page, async |_| {
-        let requests =
-            notify_clients(&cx.core, &cx.realm, [client], |client| AdminAction::NotBefore(client.not_before));
-        let result = cx.core.admin().push_client_revocation(&cx.actor, &cx.realm, client, requests).await?;
+        let requests = cx
+            .gateway
+            .notify_clients(&cx.realm, [client], |client| AdminAction::NotBefore(client.not_before));
+        let result = cx.admin.push_client_revocation(client, requests).await?;
         Ok(results(&cx, client, "Push revocation", &result).into())
     })
     .await

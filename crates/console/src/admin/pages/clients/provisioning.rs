@@ -4,7 +4,7 @@ use keyraft_core::{
     ClientView,
     provisioning::{AffectedSubjects, ReconciliationPreview},
 };
-use keyraft_management::{AdministrationExt as _, webhooks::Outbox};
+use keyraft_management::webhooks::Outbox;
 use keyraft_model::Client;
 use keyraft_realm::provisioning::{Preset, Settings};
 
@@ -65,9 +65,8 @@ pub(in crate::admin::pages) async fn findings(cx: &Context) -> Result<Vec<Findin
     let targets: Vec<_> = cx.realm.provisioning.iter().filter(|it| is_shown && it.settings.enabled).collect();
     let mut found = Vec::new();
     for target in targets {
-        let Some(view) = cx.core.client_by_id(&cx.realm, &target.client).await? else { continue };
-        if cx.core.admin().provisioning_status(&cx.actor, &cx.realm, &target.client).await?.held_removals > 0
-        {
+        let Some(view) = cx.gateway.client_by_id(&cx.realm, &target.client).await? else { continue };
+        if cx.admin.provisioning_status(&target.client).await?.held_removals > 0 {
             let problem = format!("Removals from {} wait for a confirmation.", title(&view.client));
             let hint = "Users who lost their admission are still active there.";
             found.push(Finding::new(problem, hint, "Open provisioning", &page_of(&view.client)));
@@ -85,7 +84,7 @@ async fn overview(cx: &Context, view: &ClientView) -> Result<Page, Error> {
                        without enabling it to get a preview first.";
         return Ok(page.with(Paragraph::new(purpose)));
     }
-    let status = cx.core.admin().provisioning_status(&cx.actor, &cx.realm, &client.id).await?;
+    let status = cx.admin.provisioning_status(&client.id).await?;
     let (pending, failed) = log(client).backlog(cx).await?;
     let held = (status.held_removals > 0).then(|| {
         let waiting = count(status.held_removals, "removal waits", "removals wait") + " for a confirmation. ";
@@ -135,8 +134,7 @@ fn settings_form<'a>(settings: &Settings) -> Form<'a> {
 }
 
 async fn test(cx: &Context, client: &Client, submission: Submission) -> Result<Vec<Notice>, Error> {
-    let attempt =
-        cx.core.admin().test_provisioning(&cx.actor, &cx.realm, &client.id, &submission.input()?).await?;
+    let attempt = cx.admin.test_provisioning(&client.id, &submission.input()?).await?;
     Ok(vec![if attempt.error.is_some() {
         Notice::error(format!("The test failed: {}", delivery_log::result_of(&attempt)))
     } else {
@@ -156,10 +154,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
         .read_only(is_read_only)
         .test("Test connection", |submission| test(&cx, client, submission));
     form.serve(&cx, page, async |submission| {
-        cx.core
-            .admin()
-            .configure_provisioning(&cx.actor, &cx.realm, &client.id, &submission.input()?)
-            .await?;
+        cx.admin.configure_provisioning(&client.id, &submission.input()?).await?;
         Ok(cx.saved())
     })
     .await
@@ -188,7 +183,7 @@ fn changes(ReconciliationPreview { users, groups, .. }: &ReconciliationPreview) 
 async fn preview(cx: Context) -> Result<Page, Error> {
     let view = cx.client().await?;
     let client = &view.client;
-    let preview = cx.core.admin().preview_provisioning(&cx.actor, &cx.realm, &client.id).await?;
+    let preview = cx.admin.preview_provisioning(&client.id).await?;
     let is_enabled = cx.realm.provisioning_of(&client.id).is_some_and(|target| target.settings.enabled);
     let partial = "The realm is too large to compare within one request, so there may be more changes.";
     Ok(log(client)
@@ -202,7 +197,7 @@ async fn reconcile(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let client = &view.client;
     let back = page_of(&view.client);
-    let held = cx.core.admin().provisioning_status(&cx.actor, &cx.realm, &client.id).await?.held_removals;
+    let held = cx.admin.provisioning_status(&client.id).await?.held_removals;
     let form = Form::action("Reconcile")
         .initial(json!({"confirmedRemovals": held}))
         .fields([
@@ -214,10 +209,7 @@ async fn reconcile(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", &back));
     let page = log(client).page(&cx, "Reconcile", format!("Bring {} up to date?", title(client)));
     form.serve(&cx, page, async |submission| {
-        cx.core
-            .admin()
-            .reconcile_provisioning(&cx.actor, &cx.realm, &client.id, &submission.input()?)
-            .await?;
+        cx.admin.reconcile_provisioning(&client.id, &submission.input()?).await?;
         Ok(cx.done(&back, "The reconciliation has started."))
     })
     .await
@@ -234,7 +226,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Keep it", &back));
     let page = log(client).page(&cx, "Remove provisioning", format!("Stop provisioning {}?", title(client)));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().delete_provisioning(&cx.actor, &cx.realm, &client.id).await?;
+        cx.admin.delete_provisioning(&client.id).await?;
         Ok(cx.done(&back, "Provisioning is removed."))
     })
     .await

@@ -1,6 +1,6 @@
 //! The tabs Client scopes and Scope, which determine the claims and roles in a client's tokens.
 
-use keyraft_management::{AdministrationExt as _, client_scopes::ScopeList};
+use keyraft_management::client_scopes::ScopeList;
 use keyraft_model::{Client, ClientScope, EntityKind, JsonObject, ScopeId, text};
 
 use super::{below, client_path, frame, is_management, operation, settings, subpage, title};
@@ -142,7 +142,7 @@ async fn add(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page.with(Filters::new(&cx).search("Name")), async |submission| {
         let (list, scopes) = chosen(&submission.body);
         for scope in &scopes {
-            cx.core.admin().add_client_scope(&cx.actor, &cx.realm, &client.id, scope, list).await?;
+            cx.admin.add_client_scope(&client.id, scope, list).await?;
         }
         Ok(cx.done(&back, count(scopes.len(), "client scope is added.", "client scopes are added.")))
     })
@@ -166,8 +166,8 @@ async fn change_list(cx: Context, list: ScopeList) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", &back));
     form.serve(&cx, page, async |_| {
         if old != list {
-            cx.core.admin().remove_client_scope(&cx.actor, &cx.realm, &client.id, &scope.id, old).await?;
-            cx.core.admin().add_client_scope(&cx.actor, &cx.realm, &client.id, &scope.id, list).await?;
+            cx.admin.remove_client_scope(&client.id, &scope.id, old).await?;
+            cx.admin.add_client_scope(&client.id, &scope.id, list).await?;
         }
         Ok(cx.done(&back, format!("The client scope {} is now {}.", scope.name, list_name(list))))
     })
@@ -187,7 +187,7 @@ async fn remove(cx: Context) -> Result<Reply, Error> {
         .api_calls(|_| vec![api_call("DELETE", client, list, &scope.id)])
         .cancel(cx.link("Keep it", &back));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().remove_client_scope(&cx.actor, &cx.realm, &client.id, &scope.id, list).await?;
+        cx.admin.remove_client_scope(&client.id, &scope.id, list).await?;
         Ok(cx.done(&back, format!("The client scope {} is removed.", scope.name)))
     })
     .await

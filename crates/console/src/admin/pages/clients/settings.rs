@@ -8,7 +8,6 @@ use keyraft_core::{
 };
 use keyraft_crypto::keys::Algorithm;
 use keyraft_management::{
-    AdministrationExt as _,
     clients::{self, ClientPatch},
     references::EntityNames,
 };
@@ -75,7 +74,7 @@ pub(super) async fn form<'a>(
     groups: Groups,
     extra: JsonObject,
 ) -> Result<Form<'a>, Error> {
-    let visible = cx.core.admin().view_client(&cx.actor, &cx.realm, client).await?;
+    let visible = cx.admin.view_client(client).await?;
     let mut current = without_secrets(cx, &visible.client);
     current.extend(extra);
     let path = path!("clients/{}", client.id);
@@ -128,7 +127,7 @@ pub(super) fn patch_call(path: &str, body: &Value) -> ApiCall {
 /// Applies a merge patch to a client.
 pub(super) async fn patch(cx: &Context, view: &ClientView, body: &Value) -> Result<(), Error> {
     let patch = ClientPatch(body.as_object().cloned().unwrap_or_default());
-    cx.core.admin().patch_client(&cx.actor, &cx.realm, view, &patch).await.map_err(at_client_id)
+    cx.admin.patch_client(view, &patch).await.map_err(at_client_id)
 }
 
 /// Serves a form from [`form`].

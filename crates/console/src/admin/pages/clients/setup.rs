@@ -6,7 +6,6 @@ mod proxies;
 mod quote;
 
 use keyraft_core::auth::forward_auth;
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Client, EntityKind, client_attribute as names};
 use keyraft_oidc::installation::{self, FORMATS};
 
@@ -44,7 +43,7 @@ pub(super) fn routes() -> Vec<Route> {
 
 async fn setup(cx: Context) -> Result<Page, Error> {
     let view = cx.client().await?;
-    let client = &cx.core.admin().view_client(&cx.actor, &cx.realm, &view.client).await?.client;
+    let client = &cx.admin.view_client(&view.client).await?.client;
     let page = frame(&cx, &view).await?;
     if !client.is_openid_connect() {
         return Ok(saml::setup::show(&cx, client, page));
@@ -207,7 +206,7 @@ fn redirect_uri(client: &Client, library: &Library) -> (String, bool) {
 
 async fn download(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let visible = cx.core.admin().visible_client(&cx.actor, &cx.realm, &view.client).await?;
+    let visible = cx.admin.visible_client(&view.client).await?;
     if view.client.is_saml() {
         return saml::setup::download(&cx, &visible.client);
     }

@@ -1,6 +1,6 @@
 //! Imports a client from a file, and exports one.
 
-use keyraft_management::{AdministrationExt as _, client_descriptions, realms::MASKED};
+use keyraft_management::{client_descriptions, realms::MASKED};
 use keyraft_model::{Client, JsonObject};
 use keyraft_realm::representation::{client::ClientRepresentation, input::Input as _, json::without_bom};
 
@@ -56,11 +56,7 @@ async fn import(cx: Context) -> Result<Reply, Error> {
         if !submission.text("clientId").is_empty() {
             client.insert("clientId".to_owned(), submission.text("clientId").into());
         }
-        let client = cx
-            .core
-            .admin()
-            .create_client(&cx.actor, &cx.realm, &ClientRepresentation::from_object(client)?)
-            .await;
+        let client = cx.admin.create_client(&ClientRepresentation::from_object(client)?).await;
         let client = client.map_err(at_client_id)?;
         Ok(cx.done(&client_path(&client, ""), format!("The client {} is imported.", title(&client))))
     })
@@ -80,7 +76,7 @@ async fn export(cx: Context) -> Result<Reply, Error> {
         .api_calls(|_| vec![ApiCall::new("GET", client_path(client, ""))])
         .cancel(cx.link("Back", &client_path(client, "/advanced")));
     form.serve(&cx, page, async |submission| {
-        let visible = cx.core.admin().view_client(&cx.actor, &cx.realm, client).await?.client;
+        let visible = cx.admin.view_client(client).await?.client;
         let mut exported = if submission.is_on("secrets") {
             keyraft_management::clients::representation(&cx.realm, &visible)
         } else {

@@ -3,11 +3,8 @@
 use std::{fmt::Display, sync::Arc};
 
 use keyraft_core::{RealmView, services::events::EventFilter};
-use keyraft_management::{
-    AdministrationExt as _,
-    events::{AdminFilter, refusals::MAX_SCANNED},
-};
-use keyraft_model::{EventType, OperationType, ResourceType};
+use keyraft_management::events::{AdminFilter, refusals::MAX_SCANNED};
+use keyraft_model::{EventType, OperationType, ResourceType, UnixMs, UserId};
 
 use crate::admin::{prelude::*, ui::number};
 
@@ -83,7 +80,7 @@ async fn user_id(cx: &Context, realm: &RealmView, name: &str) -> Result<Option<S
     if name.is_empty() || !cx.actor_in(realm).await?.has(Permission::ViewUsers) {
         return Ok(None);
     }
-    Ok(cx.core.find_stored_user(realm, name).await?.map(|record| record.user.id.to_string()))
+    Ok(cx.gateway.find_stored_user(realm, name).await?.map(|record| record.user.id.to_string()))
 }
 
 /// Like [`user_id`], for a client.
@@ -91,27 +88,31 @@ async fn client_id(cx: &Context, realm: &RealmView, name: &str) -> Result<Option
     if name.is_empty() || !cx.actor_in(realm).await?.has(Permission::ViewClients) {
         return Ok(None);
     }
-    Ok(cx.core.client(realm, name).await?.map(|view| view.client.id.to_string()))
+    Ok(cx.gateway.client(realm, name).await?.map(|view| view.client.id.to_string()))
 }
 
 /// Whether the text is the id of a user. An id takes precedence, because users can choose their usernames.
 async fn is_user_id(cx: &Context, realm: &RealmView, text: &str) -> Result<bool, Error> {
-    Ok(!text.is_empty() && cx.core.user(realm, &text.into()).await?.is_some())
+    Ok(!text.is_empty() && cx.gateway.user(realm, &text.into()).await?.is_some())
 }
 
 /// Filters by a user's id or name, by the id of a deleted user, or else by an unknown name as it was entered.
 async fn of_user(cx: &Context, text: &str) -> Result<EventFilter, Error> {
-    let by_id = |id: &str| EventFilter { user_id: id.to_owned(), ..EventFilter::default() };
-    if text.is_empty() || !cx.has(Permission::ViewUsers) || is_user_id(cx, &cx.realm, text).await? {
+    if text.is_empty() {
+        return Ok(EventFilter::default());
+    }
+
+    let by_id = |id: &str| EventFilter { user_id: Some(id.into()), ..EventFilter::default() };
+    if !cx.has(Permission::ViewUsers) || is_user_id(cx, &cx.realm, text).await? {
         return Ok(by_id(text));
     }
     if let Some(id) = user_id(cx, &cx.realm, text).await? {
         return Ok(by_id(&id));
     }
-    if !cx.core.admin().list_events(&cx.actor, &cx.realm, by_id(text), &[], 0, 1).await?.is_empty() {
+    if !cx.admin.list_events(by_id(text), &[], 0, 1).await?.is_empty() {
         return Ok(by_id(text));
     }
-    Ok(EventFilter { entered_name: text.to_owned(), only_failures: true, ..EventFilter::default() })
+    Ok(EventFilter { entered_name: Some(text.to_owned()), only_failures: true, ..EventFilter::default() })
 }
 
 /// The notice that a filter by an unknown name reads only some events.
@@ -121,7 +122,12 @@ pub(super) fn scan_notice(filter: &EventFilter) -> Option<Notice> {
     let text = format!(
         "An unknown name is found only in the {end} {limit} failures. Choose dates to search others."
     );
-    (!filter.entered_name.is_empty()).then(|| Notice::warning(text))
+    filter.entered_name.is_some().then(|| Notice::warning(text))
+}
+
+/// An empty field of the form sets no condition.
+fn filled(text: &str) -> Option<String> {
+    (!text.is_empty()).then(|| text.to_owned())
 }
 
 pub(super) async fn of_user_events(cx: &Context) -> Result<(EventFilter, Vec<EventType>), Error> {
@@ -129,11 +135,11 @@ pub(super) async fn of_user_events(cx: &Context) -> Result<(EventFilter, Vec<Eve
     let user = text(cx, "user")?;
     let of_user = of_user(cx, user).await?;
     let filter = EventFilter {
-        client_id: text(cx, "client")?.to_owned(),
-        ip: text(cx, "ip")?.to_owned(),
+        client_id: filled(text(cx, "client")?),
+        ip: filled(text(cx, "ip")?),
         only_failures: of_user.only_failures || cx.query.get("result") == Some("failed"),
-        from: from.unwrap_or(i64::MIN),
-        to: to.unwrap_or(i64::MAX),
+        from: from.map(UnixMs),
+        to: to.map(UnixMs),
         ascending: cx.query.get("order") == Some("asc"),
         ..of_user
     };
@@ -183,15 +189,19 @@ fn api_query(pairs: Vec<(&str, &str)>, from: Option<i64>, to: Option<i64>, ascen
 
 /// Returns `None` for an unknown name, by which the admin API cannot filter.
 pub(super) fn user_api_query(filter: &EventFilter, kinds: &[EventType]) -> Option<String> {
-    let mut pairs =
-        vec![("user", &*filter.user_id), ("client", &filter.client_id), ("ipAddress", &filter.ip)];
+    if filter.entered_name.is_some() {
+        return None;
+    }
+
+    let mut pairs = vec![
+        ("user", filter.user_id.as_ref().map_or("", UserId::as_str)),
+        ("client", filter.client_id.as_deref().unwrap_or_default()),
+        ("ipAddress", filter.ip.as_deref().unwrap_or_default()),
+    ];
     let kinds = if kinds.is_empty() && filter.only_failures { EventType::ALL } else { kinds };
     let wanted = kinds.iter().filter(|kind| !filter.only_failures || kind.as_str().ends_with("_ERROR"));
     pairs.extend(wanted.map(|kind| ("type", kind.as_str())));
-    filter
-        .entered_name
-        .is_empty()
-        .then(|| api_query(pairs, Some(filter.from), Some(filter.to), filter.ascending))
+    Some(api_query(pairs, filter.from.map(|from| from.0), filter.to.map(|to| to.0), filter.ascending))
 }
 
 pub(super) fn admin_api_query(filter: &AdminFilter) -> String {

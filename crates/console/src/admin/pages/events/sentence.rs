@@ -71,8 +71,8 @@ impl Names {
             return Ok(known.clone());
         }
         let mut link = None;
-        if let Some(view) = cx.core.realm_unless_closed(realm).await?
-            && let Some(record) = cx.core.user(&view, &id.into()).await?
+        if let Some(view) = cx.gateway.realm_unless_closed(realm).await?
+            && let Some(record) = cx.gateway.user(&view, &id.into()).await?
             && cx.actor_in(&view).await?.may(&view, Permission::ViewUsers, AdminResource::UserRecord(&record))
         {
             link = Some(Link::to(&record.user.username, cx.url_in(&view.name, &path!("users/{}", id))));
@@ -94,7 +94,7 @@ impl Names {
                 None => "An unidentified caller".into(),
             },
         };
-        let (predicate, word) = predicate(&event.kind);
+        let (predicate, word) = predicate(event.kind.as_str());
         let client =
             event.client_id.as_ref().map(|id| Text::from(format!(" {word} ")) + Text::strong(shortened(id)));
         Ok(subject + format!(" {predicate}") + client + ".")

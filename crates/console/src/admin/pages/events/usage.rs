@@ -1,9 +1,6 @@
 //! The sign-ins, failures and active users of the last 7, 30 or 90 days.
 
-use keyraft_management::{
-    AdministrationExt as _,
-    events::usage::{DailyTotal, PERIODS},
-};
+use keyraft_management::events::usage::{DailyTotal, PERIODS};
 use keyraft_web::time;
 
 use crate::admin::{
@@ -17,7 +14,7 @@ use crate::admin::{
 pub(in crate::admin::pages) const PATH: &str = "events/usage";
 
 pub(super) async fn show(cx: Context) -> Result<Page, Error> {
-    let usage = cx.core.admin().usage(&cx.actor, &cx.realm).await?;
+    let usage = cx.admin.usage().await?;
     let asked = cx.query.get("days").and_then(|days| days.parse().ok());
     let length = asked.filter(|days| PERIODS.contains(days)).unwrap_or(PERIODS[1]);
     let totals = usage.periods.iter().find(|period| period.days == length);

@@ -2,7 +2,7 @@
 
 use keyraft_cluster::session::SessionKind;
 use keyraft_core::identity::actor::AdminResource;
-use keyraft_management::{AdministrationExt as _, users::UserQuery};
+use keyraft_management::users::UserQuery;
 use keyraft_model::{Role, User};
 use keyraft_realm::admin_roles::MASTER;
 
@@ -27,15 +27,15 @@ pub(super) async fn users(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, E
         return Ok(Vec::new());
     }
     let exact = [
-        cx.core.user(&cx.realm, &query.text.into()).await?,
-        cx.core.find_stored_user(&cx.realm, query.text).await?,
+        cx.gateway.user(&cx.realm, &query.text.into()).await?,
+        cx.gateway.find_stored_user(&cx.realm, query.text).await?,
     ];
     let exact = exact.into_iter().flatten().filter(|record| cx.may_view(record));
     let mut users: Vec<User> = exact.map(|record| record.user.clone()).collect();
     for text in indexed_searches(query.text) {
         let max = if text == query.text { CANDIDATES } else { CANDIDATES_OF_WORDS };
         let search = UserQuery { search: Some(text), ..UserQuery::default() };
-        users.extend(cx.core.admin().list_users(&cx.actor, &cx.realm, &search, 0, Some(max)).await?);
+        users.extend(cx.admin.list_users(&search, 0, Some(max)).await?);
     }
     users.sort_by(|a, b| a.username.cmp(&b.username));
     users.dedup_by(|a, b| a.id == b.id);
@@ -72,16 +72,16 @@ fn indexed_searches(text: &str) -> Vec<String> {
 
 pub(super) async fn clients(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, Error> {
     let mut clients = if cx.has(Permission::ViewClients) {
-        cx.core.admin().list_clients(&cx.realm, Some(query.text), 0, Some(CANDIDATES)).await?
+        cx.gateway.list_clients(&cx.realm, Some(query.text), 0, Some(CANDIDATES)).await?
     } else if cx.actor.has_grants() && cx.may(Permission::QueryClients, AdminResource::AllClients) {
         let search = keyraft_management::clients::ClientSearch::Containing(query.text);
-        let found = cx.core.admin().search_clients(&cx.actor, &cx.realm, search, 0, Some(CANDIDATES)).await?;
+        let found = cx.admin.search_clients(search, 0, Some(CANDIDATES)).await?;
         found.into_iter().map(|visible| visible.client).collect()
     } else {
         return Ok(Vec::new());
     };
-    let by_id = cx.core.client_by_id(&cx.realm, &query.text.into()).await?;
-    let by_name = cx.core.client(&cx.realm, query.text).await?;
+    let by_id = cx.gateway.client_by_id(&cx.realm, &query.text.into()).await?;
+    let by_name = cx.gateway.client(&cx.realm, query.text).await?;
     clients.extend(by_id.into_iter().chain(by_name).map(|view| view.client.clone()));
     clients.retain(|client| cx.may(Permission::ViewClients, AdminResource::Client(&client.id)));
     clients.sort_by(|a, b| a.client_id.cmp(&b.client_id));
@@ -98,7 +98,7 @@ pub(super) async fn roles(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, E
         query.rank(role.id.as_str(), &[&role.name]).filter(|_| cx.actor.may_view_role(&cx.realm, role))
     });
     let ids: Vec<_> = found.iter().filter_map(|role| role.client.clone()).collect();
-    let clients = cx.core.client_ids(&cx.realm, ids).await?;
+    let clients = cx.gateway.client_ids(&cx.realm, ids).await?;
     let hit = |role: &Role| match role.client.as_ref().and_then(|id| clients.get(id)) {
         Some(client) => Hit::new(cx, "Client role", format!("{} ({client})", role.name), &role_path(role)),
         None => Hit::new(cx, "Realm role", &role.name, &role_path(role)),
@@ -177,7 +177,7 @@ pub(super) async fn realms(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, 
             .into_iter()
             .collect());
     }
-    let found = best(cx.core.admin().list_realms(&cx.actor).await?.into_iter().flatten(), |realm| {
+    let found = best(cx.admin.list_realms().await?.into_iter().flatten(), |realm| {
         query.rank(realm.id.as_str(), &[&realm.realm, realm.display_name.as_deref().unwrap_or_default()])
     });
     Ok(found.iter().map(|realm| hit(&realm.realm)).collect())
@@ -185,16 +185,14 @@ pub(super) async fn realms(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, 
 
 /// Finds sessions, events and the mappers of clients, which only their ids identify.
 pub(super) async fn by_id(cx: &Context, id: &str) -> Result<Vec<Hit>, Error> {
-    let core = &cx.core;
-    let actor = &cx.actor;
     let realm = &cx.realm;
     let mut hits = Vec::new();
     if cx.has(Permission::ViewRealm) || cx.has(Permission::ViewUsers) {
         for (kind, label, name) in
             [(SessionKind::Online, "Session", ""), (SessionKind::Offline, "Offline session", "offline")]
         {
-            let Some(session) = core.admin().find_session(actor, realm, id, kind).await? else { continue };
-            let Some(record) = core.user(realm, &session.user).await? else { continue };
+            let Some(session) = cx.admin.find_session(id, kind).await? else { continue };
+            let Some(record) = cx.gateway.user(realm, &session.user).await? else { continue };
             let path = if cx.has(Permission::ViewRealm) {
                 path!("sessions?q={}&type={}", id, name)
             } else {
@@ -208,16 +206,16 @@ pub(super) async fn by_id(cx: &Context, id: &str) -> Result<Vec<Hit>, Error> {
         return Ok(hits);
     }
     if cx.has(Permission::ViewEvents) {
-        if let Some(stored) = core.admin().find_event(actor, realm, id).await? {
-            hits.push(Hit::new(cx, "User event", stored.event.kind, &path!("events/{}", id)));
+        if let Some(stored) = cx.admin.find_event(id).await? {
+            hits.push(Hit::new(cx, "User event", stored.event.kind.to_string(), &path!("events/{}", id)));
         }
-        if let Some(event) = core.admin().find_admin_event(actor, realm, id).await? {
+        if let Some(event) = cx.admin.find_admin_event(id).await? {
             let name = format!("{} {}", event.operation_type, event.resource_type);
             hits.push(Hit::new(cx, "Admin event", name, &path!("events/admin/{}", id)));
         }
     }
     if cx.has(Permission::ViewClients)
-        && let Some((name, client)) = core.admin().find_client_mapper(actor, realm, id).await?
+        && let Some((name, client)) = cx.admin.find_client_mapper(id).await?
     {
         hits.push(Hit::new(cx, "Mapper", name, &path!("clients/{}/mappers/{}", client, id)));
     }

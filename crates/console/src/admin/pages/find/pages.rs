@@ -99,7 +99,7 @@ fn is_offered(cx: &Context, path: &str) -> bool {
             "organizations" | "organizations/new" | "organizations/set-up" => {
                 cx.realm.organizations_enabled()
             }
-            "permissions" => cx.core.admin_permissions_enabled(&cx.realm),
+            "permissions" => cx.gateway.admin_permissions_enabled(&cx.realm),
             "realms/new" | "realms/import" => cx.actor.may_create_realms(),
             "cluster" => {
                 home.name == MASTER && cx.actor.privileges().allows(&home.id, Permission::RealmAdmin)

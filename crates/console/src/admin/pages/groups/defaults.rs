@@ -1,7 +1,7 @@
 //! The default groups, which every new user joins.
 
 use keyraft_core::identity::memberships::may_join;
-use keyraft_management::{AdministrationExt as _, groups::visible_defaults};
+use keyraft_management::groups::visible_defaults;
 use keyraft_model::EntityKind;
 
 use super::Tree;
@@ -81,7 +81,7 @@ async fn add(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", LIST));
     form.serve(&cx, page, async |submission| {
         let group = tree.find(submission.text(GROUP_FIELD))?;
-        cx.core.admin().set_default_group(&cx.actor, &cx.realm, &group.id, true).await?;
+        cx.admin.set_default_group(&group.id, true).await?;
         Ok(cx.done(LIST, format!("New users join {}.", group.name)))
     })
     .await
@@ -95,7 +95,7 @@ async fn remove(cx: Context) -> Result<Reply, Error> {
         .consequence("The group and its members stay.")
         .cancel(cx.link("Cancel", LIST));
     form.serve(&cx, question(&cx, format!("Remove {} from the default groups?", group.name)), async |_| {
-        cx.core.admin().set_default_group(&cx.actor, &cx.realm, &group.id, false).await?;
+        cx.admin.set_default_group(&group.id, false).await?;
         Ok(cx.done(LIST, format!("New users no longer join {}.", group.name)))
     })
     .await

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_core::{UserRecord, identity::memberships::may_join};
-use keyraft_management::{AdministrationExt as _, organizations::Members, users::UserQuery};
+use keyraft_management::{organizations::Members, users::UserQuery};
 use keyraft_model::{Group, User, user_attribute};
 use keyraft_realm::user_profile::ProfileEditor;
 
@@ -46,7 +46,7 @@ fn choice(cx: &Context, user: &User) -> Choice {
 /// The first of the realm's users who match the search.
 async fn search_realm(cx: &Context) -> Result<Vec<User>, Error> {
     let query = UserQuery { search: cx.search().map(str::to_owned), ..UserQuery::default() };
-    cx.core.admin().list_users(&cx.actor, &cx.realm, &query, 0, Some(Paging::LIMIT)).await
+    cx.admin.list_users(&query, 0, Some(Paging::LIMIT)).await
 }
 
 /// The first users who match the search and are wanted, and a hint if there may be more.
@@ -70,7 +70,7 @@ pub(in crate::admin::pages) async fn selected(cx: &Context) -> Result<Vec<Arc<Us
     }
     let mut records = Vec::new();
     for id in ids {
-        records.extend(cx.core.user(&cx.realm, &id.into()).await?.filter(|record| cx.may_view(record)));
+        records.extend(cx.gateway.user(&cx.realm, &id.into()).await?.filter(|record| cx.may_view(record)));
     }
     records.sort_by(|a, b| a.user.username.cmp(&b.user.username));
     Ok(records)
@@ -91,7 +91,7 @@ pub(super) async fn list(cx: Context) -> Result<Page, Error> {
     if !cx.actor.may_have(Permission::ViewUsers) {
         return Ok(tree.frame(group).with(Notice::warning(HIDDEN)));
     }
-    let total = cx.core.admin().count_group_members(&cx.actor, &cx.realm, &group.id).await?;
+    let total = cx.admin.count_group_members(&group.id).await?;
     let lede = format!("{} has {}.", group.name, count(total, "direct member", "direct members"));
     let page = Page { lede, ..tree.frame(group) };
     let may_change = may_join(&cx.realm, &group.id, &cx.actor);
@@ -104,11 +104,7 @@ pub(super) async fn list(cx: Context) -> Result<Page, Error> {
             api_call(&tree, "PUT", group, "USER-ID").command(&cx),
         )));
     }
-    let users = cx
-        .core
-        .admin()
-        .list_members(&cx.actor, &cx.realm, &group.id, paging.offset(), Some(Paging::LIMIT))
-        .await?;
+    let users = cx.admin.list_members(&group.id, paging.offset(), Some(Paging::LIMIT)).await?;
     let (users, pager) = paging.queried(&cx, users);
     let remove = format!("{}/remove", cx.path);
     let row = |user: &User| {
@@ -133,23 +129,13 @@ pub(super) async fn add(cx: Context) -> Result<Reply, Error> {
     let users = match tree.organization {
         Some(organization) => {
             let query = Members { search: cx.search().unwrap_or_default().to_owned(), ..Members::default() };
-            cx.core
-                .admin()
-                .list_organization_members(
-                    &cx.actor,
-                    &cx.realm,
-                    &organization.id,
-                    &query,
-                    0,
-                    Some(Paging::LIMIT),
-                )
-                .await?
+            cx.admin.list_organization_members(&organization.id, &query, 0, Some(Paging::LIMIT)).await?
         }
         None => search_realm(&cx).await?,
     };
     let mut offered = Vec::new();
     for user in users.iter().take(MAX_USERS) {
-        offered.extend(cx.core.user(&cx.realm, &user.id).await?);
+        offered.extend(cx.gateway.user(&cx.realm, &user.id).await?);
     }
     offered.retain(|record| !record.groups.contains(&group.id));
     let list = tree.page_of(group) + "/members";
@@ -174,7 +160,7 @@ pub(super) async fn add(cx: Context) -> Result<Reply, Error> {
         let ids: Vec<_> = strings(&submission.body[USERS_FIELD]).collect();
         for record in &offered {
             if ids.contains(&record.user.id.as_str()) {
-                cx.core.admin().join_group(&cx.actor, &cx.realm, record, group).await?;
+                cx.admin.join_group(record, group).await?;
             }
         }
         Ok(cx.done(&list, count(ids.len(), "member is added.", "members are added.")))
@@ -201,7 +187,7 @@ pub(super) async fn remove(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", &list));
     form.serve(&cx, tree.question(group, format!("Remove {counted} from {}?", group.name)), async |_| {
         for record in &records {
-            cx.core.admin().leave_group(&cx.actor, &cx.realm, record, group).await?;
+            cx.admin.leave_group(record, group).await?;
         }
         Ok(cx.done(&list, count(records.len(), "member is removed.", "members are removed.")))
     })

@@ -1,11 +1,7 @@
 //! Creates, edits, moves and deletes a group.
 
 use keyraft_core::identity::{actor::AdminResource, memberships::may_join};
-use keyraft_management::{
-    AdministrationExt as _,
-    groups::representation::{self, GroupShape},
-    references::EntityNames,
-};
+use keyraft_management::groups::representation::{self, GroupShape};
 use keyraft_model::Group;
 use keyraft_realm::representation::group::GroupRepresentation;
 
@@ -40,7 +36,7 @@ pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
     let form = Form::action("Create group").fields(fields()).cancel(cx.link("Cancel", &tree.list_of(parent)));
     form.serve(&cx, page, async |submission| {
         let parent = parent.map(|parent| &parent.id).or(tree.root.as_ref());
-        let group = cx.core.admin().create_group(&cx.actor, &cx.realm, parent, &submission.input()?).await?;
+        let group = cx.admin.create_group(parent, &submission.input()?).await?;
         Ok(cx.done(&tree.page_of(&group), format!("The group {} is created.", group.name)))
     })
     .await
@@ -53,14 +49,14 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     let mut current = representation::group(&cx.realm, group, shape);
     current["attributes"] = json!(group.attributes);
     let form = Form::edit(current).fields(fields());
-    let uses = used_by::sentence(&cx, EntityNames::of_group(&cx.core.store, &cx.realm, group).await).await;
+    let uses = used_by::sentence(&cx, cx.gateway.names_of_group(&cx.realm, group).await).await;
     let mut page = tree.frame(group).with_all(uses);
     if let Some(organization) = tree.organization {
         page =
             page.action(crate::admin::pages::organizations::roles::link_of_group(&cx, organization, group));
     }
     form.serve(&cx, page, async |submission| {
-        cx.core.admin().update_group(&cx.actor, &cx.realm, group, &submission.input()?).await?;
+        cx.admin.update_group(group, &submission.input()?).await?;
         Ok(cx.saved())
     })
     .await
@@ -103,15 +99,8 @@ pub(super) async fn relocate(cx: Context) -> Result<Reply, Error> {
         let parent = chosen(&submission.body)?.map(|parent| &parent.id).or(tree.root.as_ref());
         let id = Some(group.id.to_string());
         let name = Some(group.name.clone());
-        cx.core
-            .admin()
-            .move_group(
-                &cx.actor,
-                &cx.realm,
-                group,
-                parent,
-                &GroupRepresentation { id, name, ..GroupRepresentation::default() },
-            )
+        cx.admin
+            .move_group(group, parent, &GroupRepresentation { id, name, ..GroupRepresentation::default() })
             .await?;
         Ok(cx.done(&tree.page_of(group), format!("The group {} is moved.", group.name)))
     })
@@ -125,7 +114,7 @@ async fn ended_memberships(cx: &Context, groups: &[&Group]) -> Result<String, Er
     }
     let mut total = 0;
     for group in groups.iter().take(MAX_COUNTED) {
-        total += cx.core.admin().count_group_members(&cx.actor, &cx.realm, &group.id).await?;
+        total += cx.admin.count_group_members(&group.id).await?;
     }
     let bound = if groups.len() > MAX_COUNTED { "At least " } else { "" };
     Ok(format!(
@@ -156,7 +145,7 @@ pub(super) async fn delete(cx: Context) -> Result<Reply, Error> {
     }
     let page = tree.question(group, format!("Delete the group {}?", tree.index.path(&group.id)));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().delete_group(&cx.actor, &cx.realm, group).await?;
+        cx.admin.delete_group(group).await?;
         Ok(cx.done(&tree.list_of(tree.parent_of(group)), format!("The group {} is deleted.", group.name)))
     })
     .await

@@ -1,7 +1,6 @@
 //! The sign-ins of the last day: figures, a chart, and the busiest clients.
 
 use keyraft_management::{
-    AdministrationExt as _,
     events::activity::{HourlySignIns, MAX_COUNTED, SignInActivity},
     session_lists::SessionCount,
 };
@@ -24,7 +23,7 @@ pub(super) async fn load(cx: &Context) -> Result<Option<SignInActivity>, Error> 
     if !cx.has(Permission::ViewEvents) || !is_stored(cx, EventType::Login) {
         return Ok(None);
     }
-    cx.core.admin().sign_in_activity(&cx.actor, &cx.realm, HOURS).await.map(Some)
+    cx.admin.sign_in_activity(HOURS).await.map(Some)
 }
 
 pub(super) fn section(cx: &Context, activity: Option<&SignInActivity>) -> Option<Section> {
@@ -76,11 +75,11 @@ pub(super) async fn busiest_clients(
         let clients = activity.clients.iter().map(|(name, count)| (name.clone(), count.unsigned_abs()));
         (clients.collect(), "Sign-ins in 24 hours", "events")
     } else if online.is_some_and(|online| online.is_exact) && is_cheap(cx).await? {
-        let mut stats = cx.core.admin().client_session_stats(&cx.actor, &cx.realm).await?;
+        let mut stats = cx.admin.client_session_stats().await?;
         stats.sort_by_key(|(_, online, _)| std::cmp::Reverse(*online));
         stats.truncate(FEW);
         let ids: Vec<_> = stats.iter().map(|(id, ..)| id.clone()).collect();
-        let mut names = cx.core.client_ids(&cx.realm, ids).await?;
+        let mut names = cx.gateway.client_ids(&cx.realm, ids).await?;
         let clients = stats.iter().filter_map(|(id, online, _)| Some((names.remove(id)?, *online)));
         (clients.collect(), "Online sessions", "sessions")
     } else {
@@ -99,5 +98,5 @@ pub(super) async fn busiest_clients(
 /// Whether counting sessions by client reads few offline sessions from the database, or none.
 async fn is_cheap(cx: &Context) -> Result<bool, Error> {
     let kind = keyraft_cluster::session::SessionKind::Offline;
-    Ok(cx.core.admin().count_realm_sessions(&cx.actor, &cx.realm, kind).await?.is_exact)
+    Ok(cx.admin.count_realm_sessions(kind).await?.is_exact)
 }

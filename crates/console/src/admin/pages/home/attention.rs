@@ -2,11 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use keyraft_management::{
-    AdministrationExt as _,
-    access_warnings::{self, AccessWarning},
-    client_lookups::ClientRisk,
-};
+use keyraft_management::{access_warnings::AccessWarning, client_lookups::ClientRisk};
 use keyraft_model::{ClientUuid, UnixMs, action_id, setting::smtp_config};
 
 use crate::admin::{
@@ -83,15 +79,10 @@ struct Loaded {
 }
 
 pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
-    let core = &cx.core;
-    let actor = &cx.actor;
-    let realm = &cx.realm;
     let mut loaded = Loaded::default();
     if cx.has(Permission::ViewClients) {
-        loaded.any_redirect_host =
-            core.admin().list_risky_clients(actor, realm, ClientRisk::AnyRedirectHost).await?;
-        loaded.implicit_flow =
-            core.admin().list_risky_clients(actor, realm, ClientRisk::ImplicitFlow).await?;
+        loaded.any_redirect_host = cx.admin.list_risky_clients(ClientRisk::AnyRedirectHost).await?;
+        loaded.implicit_flow = cx.admin.list_risky_clients(ClientRisk::ImplicitFlow).await?;
     }
     let of_leavers = crate::admin::pages::users::offboarding::findings(cx).await?;
     let of_access = access_findings(cx).await?;
@@ -130,9 +121,12 @@ pub(super) fn section(cx: &Context, findings: Vec<Finding>) -> Option<Section> {
 
 /// The settings that protect less than they seem to.
 async fn access_findings(cx: &Context) -> Result<Vec<Finding>, Error> {
-    let of_realm = access_warnings::of_realm(&cx.core.store, &cx.realm, cx.core.features()).await?;
-    let of_server =
-        cx.core.operator_settings().trusts_any_certificate_header.then_some(AccessWarning::CertificateHeader);
+    let of_realm = cx.gateway.access_warnings(&cx.realm).await?;
+    let of_server = cx
+        .gateway
+        .operator_settings()
+        .trusts_any_certificate_header
+        .then_some(AccessWarning::CertificateHeader);
     let finding = |warning: AccessWarning| {
         let (permission, label, path) = match &warning {
             AccessWarning::CertificateHeader => {

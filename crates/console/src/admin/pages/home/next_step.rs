@@ -1,7 +1,7 @@
 //! The next step in a new installation or realm. A step is done when the realm's state shows it.
 
 use keyraft_core::services::events::EventFilter;
-use keyraft_management::{AdministrationExt as _, clients::is_built_in, users::UserQuery};
+use keyraft_management::{clients::is_built_in, users::UserQuery};
 use keyraft_model::{EventType, UserId};
 use keyraft_realm::admin_roles::MASTER;
 
@@ -19,7 +19,7 @@ pub(super) async fn section(cx: &Context, has_sessions: bool) -> Result<Option<S
 
 async fn in_master(cx: &Context) -> Result<Option<Rows>, Error> {
     // Master has a management client for each realm.
-    if !cx.actor.may_create_realms() || cx.core.management_clients(&cx.realm).await?.len() > 1 {
+    if !cx.actor.may_create_realms() || cx.gateway.management_clients(&cx.realm).await?.len() > 1 {
         return Ok(None);
     }
     let text = Text::state(State::Off, "Create a realm for your users and applications.")
@@ -35,10 +35,9 @@ async fn in_realm(cx: &Context, has_sessions: bool) -> Result<Option<Rows>, Erro
     if !(cx.has(Permission::ViewRealm) && cx.has(Permission::ViewClients) && cx.has(Permission::ViewUsers)) {
         return Ok(None);
     }
-    let clients = cx.core.admin().list_clients(&cx.realm, None, 0, Some(SAMPLE)).await?;
+    let clients = cx.gateway.list_clients(&cx.realm, None, 0, Some(SAMPLE)).await?;
     let has_client = clients.iter().any(|client| !is_built_in(&client.client_id));
-    let users =
-        cx.core.admin().list_users(&cx.actor, &cx.realm, &UserQuery::default(), 0, Some(SAMPLE)).await?;
+    let users = cx.admin.list_users(&UserQuery::default(), 0, Some(SAMPLE)).await?;
     let users: Vec<_> = users.into_iter().map(|user| user.id).collect();
     let has_sign_in = has_sessions || has_recorded_sign_in(cx, &users).await?;
     let steps = [
@@ -54,16 +53,12 @@ async fn in_realm(cx: &Context, has_sessions: bool) -> Result<Option<Rows>, Erro
 }
 
 async fn has_recorded_sign_in(cx: &Context, users: &[UserId]) -> Result<bool, Error> {
-    if !cx.core.admin().last_sign_ins(&cx.actor, &cx.realm, users).await?.is_empty() {
+    if !cx.admin.last_sign_ins(users).await?.is_empty() {
         return Ok(true);
     }
     if !cx.has(Permission::ViewEvents) {
         return Ok(false);
     }
-    let found = cx
-        .core
-        .admin()
-        .list_events(&cx.actor, &cx.realm, EventFilter::default(), &[EventType::Login], 0, 1)
-        .await?;
+    let found = cx.admin.list_events(EventFilter::default(), &[EventType::Login], 0, 1).await?;
     Ok(!found.is_empty())
 }

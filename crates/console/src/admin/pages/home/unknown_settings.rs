@@ -1,12 +1,12 @@
 //! Reports the stored `keyraft.*` names that have no effect.
 
-use keyraft_realm::own_settings::{ConfiguredEntities, SettingHolder, UnknownSetting};
+use keyraft_realm::own_settings::{SettingHolder, UnknownSetting};
 
 use super::{FEW, Finding};
 use crate::admin::prelude::*;
 
 pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
-    let unknown = ConfiguredEntities::of_view(&cx.realm).unknown_settings(&cx.core.store).await?;
+    let unknown = cx.gateway.unknown_settings(&cx.realm).await?;
     Ok(unknown.iter().filter_map(|setting| finding(cx, setting)).take(FEW).collect())
 }
 

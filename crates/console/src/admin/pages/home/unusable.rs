@@ -1,6 +1,6 @@
 //! The findings about a missing login hook, placeholder secrets and regular expressions that cannot run.
 
-use keyraft_management::unusable_settings::{self, UnusableSetting};
+use keyraft_management::unusable_settings::UnusableSetting;
 use keyraft_realm::pattern_settings::PatternSite;
 
 use super::attention::Finding;
@@ -13,7 +13,7 @@ const MAX_CLIENTS: i64 = 200;
 const MAX_FINDINGS: usize = 10;
 
 pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
-    let found = unusable_settings::of_realm(&cx.core.store, &cx.realm, Some(MAX_CLIENTS)).await?;
+    let found = cx.gateway.unusable_settings(&cx.realm, Some(MAX_CLIENTS)).await?;
     let finding = |setting: &UnusableSetting| {
         let (permission, path) = match setting {
             UnusableSetting::ClientSecret(id, _) => {

@@ -1,11 +1,7 @@
 //! Adds an identity provider, by hand or from its discovery document.
 
-use keyraft_management::{
-    AdministrationExt as _,
-    identity_providers::{
-        self as providers, IdentityProviderInput, IdentityProviderType, connection::signs_in,
-        discovery::propose,
-    },
+use keyraft_management::identity_providers::{
+    self as providers, IdentityProviderInput, IdentityProviderType, connection::signs_in, discovery::propose,
 };
 use keyraft_model::{EntityKind, JsonObject, setting::broker_config};
 
@@ -134,7 +130,7 @@ async fn input(cx: &Context, kind: &IdentityProviderType, mut body: Value) -> Re
 pub(super) async fn add(cx: &Context, provider: &NewProvider) -> Result<Reply, Error> {
     let NewProvider { input, warning } = provider;
     let alias = input.alias.as_deref().unwrap_or_default();
-    cx.core.admin().create_identity_provider(&cx.actor, &cx.realm, input).await.map_err(at_field)?;
+    cx.admin.create_identity_provider(input).await.map_err(at_field)?;
     let message = with_warning(&format!("The identity provider {alias} is added."), warning.as_deref());
     Ok(cx.done(&alias_path(cx, alias), message))
 }
@@ -154,9 +150,9 @@ async fn import(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let kind = submission.text("providerId");
         let (field, config) = match (submission.text("fromUrl"), submission.file("file")) {
-            ("", Some(file)) => ("file", propose(kind, file, cx.core.now().await?)),
+            ("", Some(file)) => ("file", propose(kind, file, cx.gateway.now().await?)),
             (url, None) if !url.is_empty() => {
-                let proposal = cx.core.admin().propose_provider_config(&cx.actor, &cx.realm, kind, url).await;
+                let proposal = cx.admin.propose_provider_config(kind, url).await;
                 ("fromUrl", proposal.map(|proposal| proposal.config))
             }
             _ => return Err(invalid("fromUrl", "Give either a URL or a file.")),

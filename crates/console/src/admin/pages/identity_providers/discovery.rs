@@ -1,6 +1,6 @@
 //! Completes a new provider from its discovery document.
 
-use keyraft_management::{AdministrationExt as _, identity_providers::discovery::ProviderProposal};
+use keyraft_management::identity_providers::discovery::ProviderProposal;
 
 use super::create::NewProvider;
 use crate::admin::prelude::*;
@@ -51,7 +51,7 @@ pub(in crate::admin::pages) async fn complete(
     let kind = provider["providerId"].as_str().unwrap_or_default();
     let url = document_url(url);
     let ProviderProposal { config, internal_url } =
-        cx.core.admin().propose_provider_config(&cx.actor, &cx.realm, kind, &url).await.map_err(at(URL))?;
+        cx.admin.propose_provider_config(kind, &url).await.map_err(at(URL))?;
     let Some(issuer) = config.get("issuer").and_then(Value::as_str) else {
         return Err(invalid(URL, "This is not a discovery document: it has no issuer."));
     };

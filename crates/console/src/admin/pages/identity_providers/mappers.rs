@@ -1,10 +1,7 @@
 //! The mappers of an identity provider.
 
 use keyraft_core::broker::mappers::mappers_of;
-use keyraft_management::{
-    AdministrationExt as _,
-    identity_providers::{self as providers, MapperType},
-};
+use keyraft_management::identity_providers::{self as providers, MapperType};
 use keyraft_model::{Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, setting::SettingKind};
 
 use super::{API, PATH, described, frame, idp, idp_path, undescribed};
@@ -160,8 +157,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", &list_path(&idp)));
     let page = subpage(&cx, &idp, "Add mapper", format!("Its type is {}.", kind.name));
     form.serve(&cx, page, async |submission| {
-        let added =
-            cx.core.admin().add_identity_provider_mapper(&cx.actor, &cx.realm, &submission.input()?).await;
+        let added = cx.admin.add_identity_provider_mapper(&submission.input()?).await;
         let id = added.map_err(|error| match error {
             Error::Conflict { what: Conflict::BrokerMapper, name } => {
                 Error::Conflict { what: Conflict::Mapper, name }
@@ -180,10 +176,7 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     let other = undescribed(&json!(mapper.config), &known);
     let form = Form::edit(current).fields(known).heading("Other configuration").fields(other);
     form.serve(&cx, mapper_frame(&cx, &idp, &mapper), async |submission| {
-        cx.core
-            .admin()
-            .update_identity_provider_mapper(&cx.actor, &cx.realm, &mapper.id, &submission.input()?)
-            .await?;
+        cx.admin.update_identity_provider_mapper(&mapper.id, &submission.input()?).await?;
         Ok(cx.saved())
     })
     .await
@@ -196,7 +189,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Keep it", &mapper_path(&idp, &mapper.id)));
     let page = subpage(&cx, &idp, name(&mapper), format!("Delete the mapper {}?", name(&mapper)));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().remove_identity_provider_mapper(&cx.actor, &cx.realm, &mapper.id).await?;
+        cx.admin.remove_identity_provider_mapper(&mapper.id).await?;
         Ok(cx.done(&list_path(&idp), format!("The mapper {} is deleted.", name(&mapper))))
     })
     .await

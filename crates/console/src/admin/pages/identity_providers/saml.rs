@@ -4,7 +4,6 @@ pub(super) mod fields;
 mod import;
 
 use keyraft_core::broker::saml::{SamlProviderSettings, is_saml};
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{EntityKind, IdentityProvider};
 use keyraft_saml::broker_descriptor;
 
@@ -83,7 +82,7 @@ async fn reload_keys(cx: Context) -> Result<Reply, Error> {
         .crumb(cx.link("Identity providers", PATH))
         .crumb(cx.link(&idp.alias, &base));
     form.serve(&cx, page, async |_| {
-        if cx.core.admin().reload_identity_provider_keys(&cx.actor, &cx.realm, &idp.alias).await? {
+        if cx.admin.reload_identity_provider_keys(&idp.alias).await? {
             return Ok(cx.done(&base, "The keys are reloaded."));
         }
         Err(invalid(

@@ -1,11 +1,8 @@
 //! Tests the connection to an identity provider.
 
-use keyraft_management::{
-    AdministrationExt as _,
-    identity_providers::{
-        IdentityProviderInput,
-        connection::{UpstreamTestFinding, UpstreamTestOutcome, UpstreamTestStep},
-    },
+use keyraft_management::identity_providers::{
+    IdentityProviderInput,
+    connection::{UpstreamTestFinding, UpstreamTestOutcome, UpstreamTestStep},
 };
 
 use super::{PATH, SAML, at_field, idp, idp_path, redirect_uri};
@@ -26,19 +23,14 @@ pub(in crate::admin::pages) async fn unsaved(
     input: &IdentityProviderInput,
 ) -> Result<Vec<Notice>, Error> {
     let uri = redirect_uri(cx, input.alias.as_deref().unwrap_or_default());
-    let findings = cx
-        .core
-        .admin()
-        .test_unsaved_identity_provider(&cx.actor, &cx.realm, stored, input, &uri)
-        .await
-        .map_err(at_field)?;
+    let findings = cx.admin.test_unsaved_identity_provider(stored, input, &uri).await.map_err(at_field)?;
     Ok(notices(&findings))
 }
 
 /// Tests the stored provider that a form names.
 pub(in crate::admin::pages) async fn stored(cx: &Context, alias: &str) -> Result<Vec<Notice>, Error> {
     let uri = redirect_uri(cx, alias);
-    Ok(notices(&cx.core.admin().test_identity_provider(&cx.actor, &cx.realm, alias, &uri).await?))
+    Ok(notices(&cx.admin.test_identity_provider(alias, &uri).await?))
 }
 
 fn notices(findings: &[UpstreamTestFinding]) -> Vec<Notice> {
@@ -71,8 +63,7 @@ pub(super) async fn test(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", &base));
     form.serve(&cx, page(format!("Test the saved settings of {}?", idp.alias)), async |_| {
         let redirect_uri = redirect_uri(&cx, &idp.alias);
-        let findings =
-            cx.core.admin().test_identity_provider(&cx.actor, &cx.realm, &idp.alias, &redirect_uri).await?;
+        let findings = cx.admin.test_identity_provider(&idp.alias, &redirect_uri).await?;
         let lede = match findings.iter().find(|finding| finding.outcome == UpstreamTestOutcome::Failed) {
             Some(finding) => format!("The test failed at this step: {}.", label(finding.step)),
             None => NO_FAILURE.to_owned(),

@@ -20,7 +20,7 @@ pub(super) async fn show(cx: Context) -> Result<Reply, Error> {
         let token: String =
             words.skip_while(|word| matches!(*word, "Authorization:" | "Bearer" | "DPoP")).collect();
         let issuer = cx.origin.issuer(&cx.realm.settings);
-        let found = inspect(&cx.oidc, &cx.actor, &cx.realm, &issuer, &token).await?;
+        let found = inspect(cx.gateway.oidc(), &cx.actor, &cx.realm, &issuer, &token).await?;
         Ok(result(&cx, &found, &issuer).into())
     })
     .await

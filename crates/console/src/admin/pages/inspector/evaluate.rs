@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use askama::Template;
 use keyraft_core::{ClientView, UserRecord};
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::setting::mapper_config;
 use keyraft_oidc::{
     example::{
@@ -59,7 +58,7 @@ fn parameter<'a>(cx: &'a Context, name: &str) -> Option<&'a str> {
 }
 
 pub(super) async fn show(cx: Context) -> Result<Page, Error> {
-    let clients = cx.core.admin().list_clients(&cx.realm, None, 0, Some(MAX_SUGGESTED)).await?;
+    let clients = cx.gateway.list_clients(&cx.realm, None, 0, Some(MAX_SUGGESTED)).await?;
     let clients = clients.into_iter().filter(|client| !client.bearer_only);
     let chooser = Chooser { cx: cx.clone(), clients: clients.map(|client| client.client_id).collect() };
     let columns = Columns::split().second(chooser);
@@ -69,7 +68,7 @@ pub(super) async fn show(cx: Context) -> Result<Page, Error> {
         let page = frame(&cx, "Choose a client and a user to see their tokens.");
         return Ok(page.with(columns.first(Paragraph::new(purpose))));
     };
-    let client = cx.core.client(&cx.realm, client_id).await?;
+    let client = cx.gateway.client(&cx.realm, client_id).await?;
     let Some(client) = client.filter(|view| view.client.is_openid_connect() || view.client.is_saml()) else {
         let problem = Notice::error(format!("This realm has no client {client_id}. Check the client ID."));
         return Ok(frame(&cx, "There is nothing to evaluate.").with(columns.first(problem)));
@@ -98,15 +97,15 @@ pub(super) async fn show(cx: Context) -> Result<Page, Error> {
 
 /// Finds a user by username or email address, or the client's own service account by its username.
 async fn find_user(cx: &Context, client: &ClientView, name: &str) -> Result<Option<Arc<UserRecord>>, Error> {
-    let found = match cx.core.find_user(&cx.realm, name).await? {
+    let found = match cx.gateway.find_user(&cx.realm, name).await? {
         None => {
-            let account = cx.core.service_account(&cx.realm, &client.client.id).await?;
+            let account = cx.gateway.service_account(&cx.realm, &client.client.id).await?;
             account.filter(|account| account.user.username.eq_ignore_ascii_case(name))
         }
         found => found,
     };
     let Some(found) = found else { return Ok(None) };
-    cx.core.admin().example_token_user(&cx.actor, &cx.realm, &client.client, &found.user.id).await
+    cx.admin.example_token_user(&client.client, &found.user.id).await
 }
 
 /// Explains why the page lacks `result`, which needs a user.
@@ -157,7 +156,7 @@ async fn with_claims(
     let base_url = cx.origin.realm_base(&cx.realm.settings);
     let case =
         ExampleRequest { realm: &cx.realm, issuer: &issuer, base_url, client, user, scope: Some(scope) };
-    let explained = explain(&cx.oidc, case, kind).await?;
+    let explained = explain(cx.gateway.oidc(), case, kind).await?;
     let username = &user.user.username;
     let client_id = &client.client.client_id;
     let lede = match &explained.refusal {

@@ -118,7 +118,7 @@ pub(super) async fn roles(
     roles.sort_by_key(|role| (&role.client, &role.name));
     let (roles, pager) = Paging::of(cx).slice(cx, roles);
     let owners: Vec<_> = roles.iter().filter_map(|role| role.client.clone()).collect();
-    let owners = cx.core.client_ids(&cx.realm, owners).await?;
+    let owners = cx.gateway.client_ids(&cx.realm, owners).await?;
     let row = |role: &Role| {
         let owner = role.client.as_ref().map_or("Realm", |id| owners.get(id).map_or("", String::as_str));
         let state = if is_granted(role) {

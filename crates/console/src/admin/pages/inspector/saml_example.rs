@@ -2,10 +2,7 @@
 
 use keyraft_core::{ClientView, UserRecord, services::external_mappers::MapperFailure};
 use keyraft_model::setting::mapper_config;
-use keyraft_saml::{
-    assertions::requested_scopes,
-    example::{self, ExampleRequest},
-};
+use keyraft_saml::{assertions::requested_scopes, example::ExampleRequest};
 
 use super::{evaluate::requested_scope, frame, reasons};
 use crate::admin::{pages::clients::access, prelude::*};
@@ -27,7 +24,7 @@ pub(super) async fn show(
     let scope = Some(requested_scope(cx));
     let base_url = cx.origin.realm_base(&cx.realm.settings);
     let request = ExampleRequest { realm: &cx.realm, issuer: &issuer, base_url, client, user, scope };
-    let response = match example::response(&cx.core, request).await {
+    let response = match cx.gateway.saml_example(request).await {
         Ok(xml) => xml.ok_or_else(|| "the user has no name in the client's name ID format".to_owned()),
         Err(Error::Invalid { rule, .. }) => Err(rule),
         Err(error) => Err(MapperFailure::of(&error).map(ToString::to_string).ok_or(error)?),

@@ -6,9 +6,9 @@
 mod pasted;
 
 use keyraft_core::broker::saml::{SamlProviderSettings, is_saml};
-use keyraft_management::{AdministrationExt as _, identity_providers as providers};
+use keyraft_management::identity_providers as providers;
 use keyraft_model::IdentityProvider;
-use keyraft_saml::incoming::{self, SamlFailure};
+use keyraft_saml::incoming::SamlFailure;
 use keyraft_wire::saml::binding::ReceivedMessage;
 
 use super::frame;
@@ -98,8 +98,8 @@ async fn judge(cx: &Context, text: &str, received: &ReceivedMessage) -> Result<R
             _ => Ok(Report::unchecked("responses need the permission to manage identity providers")),
         };
     }
-    match cx.core.client(&cx.realm, &issuer).await? {
-        Some(view) => drop(cx.core.admin().view_client(&cx.actor, &cx.realm, &view.client).await?),
+    match cx.gateway.client(&cx.realm, &issuer).await? {
+        Some(view) => drop(cx.admin.view_client(&view.client).await?),
         None if senders.is_empty() => {}
         None => {
             return Ok(Report::unchecked("of an identity provider's messages, only responses are examined"));
@@ -114,7 +114,7 @@ async fn judge(cx: &Context, text: &str, received: &ReceivedMessage) -> Result<R
 async fn of_client(cx: &Context, received: &ReceivedMessage) -> Result<Report, Error> {
     let issuer = cx.origin.issuer(&cx.realm.settings);
     let kind = received.document.name();
-    let (verdict, caveat) = match incoming::examine(&cx.core, &cx.realm, &issuer, received).await {
+    let (verdict, caveat) = match cx.gateway.examine_saml_message(&cx.realm, &issuer, received).await {
         Ok(client_id) if kind == "AuthnRequest" => {
             (format!("This {kind} from {client_id} would be accepted."), "")
         }
@@ -138,8 +138,7 @@ pub(in crate::admin::pages) async fn of_provider(
 ) -> Result<Report, Error> {
     let issuer = cx.origin.issuer(&cx.realm.settings);
     let endpoint = redirect_uri(cx, &idp.alias);
-    let found =
-        cx.core.examine_saml_response(&cx.actor, &cx.realm, &idp.alias, &issuer, &endpoint, text).await?;
+    let found = cx.admin.examine_saml_response(&idp.alias, &issuer, &endpoint, text).await?;
     let disabled = (!idp.is_enabled()).then(|| "the provider is disabled".to_owned());
     let mut reasons = disabled.into_iter().chain(found.refusals.into_iter().map(|refusal| refusal.reason));
     let verdict = match reasons.next() {

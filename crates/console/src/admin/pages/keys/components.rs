@@ -1,6 +1,6 @@
 //! The forms of components, which key providers and client registration policies share.
 
-use keyraft_management::{AdministrationExt as _, components};
+use keyraft_management::components;
 use keyraft_model::{Component, EntityKind, ProviderDescriptor, Setting};
 
 use crate::admin::{form::provider, history, prelude::*};
@@ -125,7 +125,7 @@ async fn create(cx: Context, kind: &'static Kind) -> Result<Reply, Error> {
         .fields(kind.form_fields(&cx, components::provider(kind.provider_type, id), None))
         .cancel(cx.link("Cancel", kind.list));
     form.serve(&cx, kind.page(&cx, format!("Add {id}"), format!("{help}.")), async |submission| {
-        let component = cx.core.admin().create_component(&cx.actor, &cx.realm, &submission.input()?).await?;
+        let component = cx.admin.create_component(&submission.input()?).await?;
         Ok(cx.done(&kind.path(&component), format!("The {} {} is added.", kind.noun, name(&component))))
     })
     .await
@@ -144,7 +144,7 @@ async fn edit(cx: Context, kind: &'static Kind) -> Result<Reply, Error> {
             Ok(body)
         });
     form.serve(&cx, kind.frame(&cx, component), async |submission| {
-        cx.core.admin().update_component(&cx.actor, &cx.realm, &component.id, &submission.input()?).await?;
+        cx.admin.update_component(&component.id, &submission.input()?).await?;
         Ok(cx.saved())
     })
     .await
@@ -157,7 +157,7 @@ async fn delete(cx: Context, kind: &'static Kind) -> Result<Reply, Error> {
     let form = Form::destructive(format!("Delete {name}")).cancel(cx.link("Keep it", &kind.path(component)));
     let form = (kind.on_delete)(&cx, component).into_iter().fold(form, Form::consequence);
     form.serve(&cx, kind.page(&cx, name, format!("Delete the {noun} {name}?")), async |_| {
-        cx.core.admin().delete_component(&cx.actor, &cx.realm, &component.id).await?;
+        cx.admin.delete_component(&component.id).await?;
         Ok(cx.done(kind.list, format!("The {noun} {name} is deleted.")))
     })
     .await

@@ -1,6 +1,6 @@
 //! Replaces a generated key by a new one with the same settings, without invalidating any token.
 
-use keyraft_management::{AdministrationExt as _, components::masked};
+use keyraft_management::components::masked;
 use keyraft_realm::keys::RealmKey;
 
 use super::{PROVIDERS, components, key_of};
@@ -68,13 +68,13 @@ pub(super) async fn rotate(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let form: Rotation = submission.input()?;
         let new = parse_body(&successor(&cx, key, &form))?;
-        let new = cx.core.admin().create_component(&cx.actor, &cx.realm, &new).await?;
+        let new = cx.admin.create_component(&new).await?;
         if !form.is_immediate() {
             return Ok(
                 cx.done(&PROVIDERS.path(&new), "The new key is passive. Turn on Active to start using it.")
             );
         }
-        cx.core.admin().update_component(&cx.actor, &cx.realm, &old.id, &parse_body(&passive)?).await?;
+        cx.admin.update_component(&old.id, &parse_body(&passive)?).await?;
         Ok(cx.done(PROVIDERS.list, format!("{} is active, and {name} is passive.", components::name(&new))))
     })
     .await

@@ -1,6 +1,6 @@
 //! The identity providers that are linked to an organization.
 
-use keyraft_management::{AdministrationExt as _, identity_providers};
+use keyraft_management::identity_providers;
 use keyraft_model::{EntityKind, IdentityProvider, Organization, text};
 use keyraft_realm::organization_index::identity_providers_of;
 
@@ -124,10 +124,7 @@ async fn link(cx: Context) -> Result<Reply, Error> {
     .with(Filters::new(&cx).search("Alias"));
     form.serve(&cx, page, async |submission| {
         let alias = submission.text(ALIAS_FIELD);
-        cx.core
-            .admin()
-            .route_organization(&cx.actor, &cx.realm, organization, alias, routing::of(&submission.body))
-            .await?;
+        cx.admin.route_organization(organization, alias, routing::of(&submission.body)).await?;
         Ok(cx.done(&list_of(organization), format!("The identity provider {alias} is linked.")))
     })
     .await
@@ -146,10 +143,7 @@ async fn unlink(cx: Context) -> Result<Reply, Error> {
         &cx,
         question(&cx, organization, format!("Unlink {alias} from {}?", organization.name)),
         async |_| {
-            cx.core
-                .admin()
-                .unlink_organization_identity_provider(&cx.actor, &cx.realm, &organization.id, alias)
-                .await?;
+            cx.admin.unlink_organization_identity_provider(&organization.id, alias).await?;
             Ok(cx.done(&list_of(organization), format!("The identity provider {alias} is unlinked.")))
         },
     )

@@ -1,10 +1,7 @@
 //! The invitations to an organization.
 
 use keyraft_core::services::mail::MailError;
-use keyraft_management::{
-    AdministrationExt as _,
-    organizations::{InvitationInput, Invitations},
-};
+use keyraft_management::organizations::{InvitationInput, Invitations};
 use keyraft_model::{Conflict, Invitation, Organization};
 use keyraft_oidc::emails::EmailRequest;
 
@@ -46,7 +43,7 @@ pub(super) fn emails(cx: &Context) -> EmailRequest<'_> {
 
 /// Returns the invitation in the path.
 async fn invitation(cx: &Context, organization: &Organization) -> Result<Invitation, Error> {
-    cx.core.admin().find_invitation(&cx.actor, &cx.realm, &organization.id, &cx.parameter("id").into()).await
+    cx.admin.find_invitation(&organization.id, &cx.parameter("id").into()).await
 }
 
 /// The admin API's call that sends an invitation. Its body is a URL-encoded form.
@@ -110,18 +107,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
         expired: cx.query.filled("status").map(|status| (status == "expired", now)),
         ..Invitations::default()
     };
-    let invitations = cx
-        .core
-        .admin()
-        .list_invitations(
-            &cx.actor,
-            &cx.realm,
-            &organization.id,
-            &query,
-            paging.offset(),
-            Some(Paging::LIMIT),
-        )
-        .await?;
+    let invitations =
+        cx.admin.list_invitations(&organization.id, &query, paging.offset(), Some(Paging::LIMIT)).await?;
     let name = &organization.name;
     let base = list_of(organization);
     let lede = if organization.enabled {
@@ -192,11 +179,7 @@ async fn invite(cx: Context) -> Result<Reply, Error> {
             client_id: None,
             roles: roles::chosen(&submission.body),
         };
-        sent(
-            &cx,
-            organization,
-            cx.core.admin().invite(&cx.actor, &cx.realm, organization, &input, &emails(&cx)).await,
-        )
+        sent(&cx, organization, cx.admin.invite(organization, &input, &emails(&cx)).await)
     })
     .await
 }
@@ -221,11 +204,7 @@ async fn invite_user(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", &list_of(organization)));
     form.serve(&cx, page, async |submission| {
         let id = submission.text("id").into();
-        sent(
-            &cx,
-            organization,
-            cx.core.admin().invite_user(&cx.actor, &cx.realm, organization, &id, &emails(&cx)).await,
-        )
+        sent(&cx, organization, cx.admin.invite_user(organization, &id, &emails(&cx)).await)
     })
     .await
 }
@@ -238,11 +217,7 @@ async fn resend(cx: Context) -> Result<Reply, Error> {
         .consequence(lifespan(&cx))
         .cancel(cx.link("Cancel", &list_of(organization)));
     form.serve(&cx, question(&cx, organization, format!("Send a new invitation to {email}?")), async |_| {
-        sent(
-            &cx,
-            organization,
-            cx.core.admin().resend_invitation(&cx.actor, &cx.realm, organization, &id, &emails(&cx)).await,
-        )
+        sent(&cx, organization, cx.admin.resend_invitation(organization, &id, &emails(&cx)).await)
     })
     .await
 }
@@ -255,7 +230,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Keep it", &list_of(organization)));
     let page = question(&cx, organization, format!("Delete the invitation of {}?", invitation.email));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().delete_invitation(&cx.actor, &cx.realm, &invitation).await?;
+        cx.admin.delete_invitation(&invitation).await?;
         Ok(cx.done(&list_of(organization), "The invitation is deleted."))
     })
     .await

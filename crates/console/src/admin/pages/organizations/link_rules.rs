@@ -1,6 +1,6 @@
 //! The rules of the link between an organization and an identity provider: who joins, and which domains it serves.
 
-use keyraft_management::{AdministrationExt as _, organizations::LinkSettings};
+use keyraft_management::organizations::LinkSettings;
 use keyraft_model::{
     EntityKind,
     organization_links::{AutoMembership, DomainRoute},
@@ -84,10 +84,7 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let body = &submission.body;
         let settings = LinkSettings { membership: membership(body), routes: Some(routes(body)) };
-        cx.core
-            .admin()
-            .update_organization_link(&cx.actor, &cx.realm, organization, alias, &settings)
-            .await?;
+        cx.admin.update_organization_link(organization, alias, &settings).await?;
         Ok(cx.done(&list, format!("The rules for {alias} are saved.")))
     })
     .await

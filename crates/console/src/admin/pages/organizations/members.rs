@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_core::UserRecord;
-use keyraft_management::{AdministrationExt as _, organizations::Members};
+use keyraft_management::organizations::Members;
 use keyraft_model::{EntityKind, Organization, User};
 use keyraft_realm::{
     organization_index::of_group, organization_roles, representation::organization::MembershipType,
@@ -75,7 +75,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     }
     let id = &organization.id;
     let base = list_of(organization);
-    let total = cx.core.admin().count_organization_members(&cx.actor, &cx.realm, id).await?;
+    let total = cx.admin.count_organization_members(id).await?;
     let lede = format!("{} has {}.", organization.name, count(total, "member", "members"));
     let page = Page { lede, ..frame(&cx, organization) };
     let add = cx.link("Add members", &format!("{base}/add"));
@@ -89,11 +89,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
         exact: false,
         managed: cx.query.filled("type").map(|kind| kind == "managed"),
     };
-    let users = cx
-        .core
-        .admin()
-        .list_organization_members(&cx.actor, &cx.realm, id, &query, paging.offset(), Some(Paging::LIMIT))
-        .await?;
+    let users = cx.admin.list_organization_members(id, &query, paging.offset(), Some(Paging::LIMIT)).await?;
     let (users, pager) = paging.queried(&cx, users);
     let row = |user: &User| {
         Row::new(
@@ -117,7 +113,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
 
 /// Returns the member in the path.
 pub(super) async fn member(cx: &Context, organization: &Organization) -> Result<Arc<UserRecord>, Error> {
-    let record = cx.core.user(&cx.realm, &cx.parameter("member-id").into()).await?;
+    let record = cx.gateway.user(&cx.realm, &cx.parameter("member-id").into()).await?;
     let record = record.filter(|record| cx.may_view(record));
     let record = record.filter(|record| record.user.membership(&organization.id).is_some());
     record.ok_or(Error::NotFound(EntityKind::Member))
@@ -142,7 +138,7 @@ async fn change_type(cx: Context) -> Result<Reply, Error> {
     let page = question(&cx, organization, format!("Does {} manage {}?", organization.name, user.username));
     form.serve(&cx, page, async |submission| {
         let kind = MembershipType::parse(submission.text("type")).map_err(|rule| invalid("type", rule))?;
-        cx.core.admin().set_membership_type(&cx.actor, &cx.realm, organization, &user.id, kind).await?;
+        cx.admin.set_membership_type(organization, &user.id, kind).await?;
         Ok(cx.done(&own, "The membership is saved."))
     })
     .await
@@ -209,7 +205,7 @@ async fn add(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let ids: Vec<_> = strings(&submission.body[USERS_FIELD]).collect();
         for &id in &ids {
-            cx.core.admin().join_organization(&cx.actor, &cx.realm, organization, &id.into()).await?;
+            cx.admin.join_organization(organization, &id.into()).await?;
         }
         Ok(cx.done(&list_of(organization), count(ids.len(), "member is added.", "members are added.")))
     })
@@ -248,7 +244,7 @@ async fn remove(cx: Context) -> Result<Reply, Error> {
     let page = question(&cx, organization, format!("Remove {counted} from {}?", organization.name));
     form.serve(&cx, page, async |_| {
         for record in &records {
-            cx.core.admin().leave_organization(&cx.actor, &cx.realm, organization, &record.user.id).await?;
+            cx.admin.leave_organization(organization, &record.user.id).await?;
         }
         Ok(cx.done(&list, count(records.len(), "member is removed.", "members are removed.")))
     })

@@ -1,6 +1,5 @@
 //! The tab with a user's organizations.
 
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::Organization;
 
 use super::{
@@ -86,7 +85,7 @@ async fn add(cx: Context) -> Result<Reply, Error> {
         let ids: Vec<_> = strings(&submission.body[ORGANIZATIONS_FIELD]).collect();
         for organization in &offered {
             if ids.contains(&organization.id.as_str()) {
-                cx.core.admin().join_organization(&cx.actor, &cx.realm, organization, &user.id).await?;
+                cx.admin.join_organization(organization, &user.id).await?;
             }
         }
         Ok(cx.done(

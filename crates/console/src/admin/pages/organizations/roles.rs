@@ -1,6 +1,5 @@
 //! Gives organization roles to a member or to one of the organization's groups.
 
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     EntityKind, Group, Organization,
     organization::settings::{ADMIN, EMERGENCY_ACCESS},
@@ -85,10 +84,7 @@ async fn of_member(cx: Context) -> Result<Reply, Error> {
     );
     form(&cx, &own, given)
         .serve(&cx, page, async |submission| {
-            cx.core
-                .admin()
-                .set_member_roles(&cx.actor, &cx.realm, &organization.id, &user.id, &chosen(&submission.body))
-                .await?;
+            cx.admin.set_member_roles(&organization.id, &user.id, &chosen(&submission.body)).await?;
             Ok(cx.done(&own, "The roles are saved."))
         })
         .await
@@ -104,10 +100,7 @@ async fn of_group(cx: Context) -> Result<Reply, Error> {
         question(&cx, organization, format!("Choose the roles of the direct members of {}.", group.name));
     form(&cx, &own, organization_roles::of_organization_group(group))
         .serve(&cx, page, async |submission| {
-            cx.core
-                .admin()
-                .set_organization_group_roles(&cx.actor, &cx.realm, id, &group.id, &chosen(&submission.body))
-                .await?;
+            cx.admin.set_organization_group_roles(id, &group.id, &chosen(&submission.body)).await?;
             Ok(cx.done(&own, "The roles are saved."))
         })
         .await

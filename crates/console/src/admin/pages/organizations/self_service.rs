@@ -1,10 +1,7 @@
 //! The realm's side of an organization's self-service: its domain claims and its set-up link.
 
 use keyraft_core::identity::actor::AdminResource;
-use keyraft_management::{
-    AdministrationExt as _,
-    organizations::{SetUpLinkInput, TxtRecord, domain_checks},
-};
+use keyraft_management::organizations::{SetUpLinkInput, TxtRecord, domain_checks};
 use keyraft_model::{EntityKind, Organization};
 
 use super::{
@@ -157,7 +154,7 @@ async fn approve(cx: Context) -> Result<Reply, Error> {
         &cx,
         question(&cx, organization, format!("Give {name} to {}?", organization.name)),
         async |_| {
-            cx.core.admin().approve_domain(&cx.actor, &cx.realm, organization, name).await?;
+            cx.admin.approve_domain(organization, name).await?;
             Ok(cx.done(&tab_of(organization), format!("The domain {name} is approved.")))
         },
     )
@@ -176,7 +173,7 @@ async fn verify(cx: Context) -> Result<Reply, Error> {
         )
         .cancel(cx.link("Cancel", &tab_of(organization)));
     form.serve(&cx, question(&cx, organization, format!("Look up the proof of {name}.")), async |_| {
-        cx.core.admin().prove_domain(&cx.actor, &cx.realm, organization, name).await?;
+        cx.admin.prove_domain(organization, name).await?;
         Ok(cx.done(&tab_of(organization), format!("The domain {name} is proved.")))
     })
     .await
@@ -188,7 +185,7 @@ async fn withdraw(cx: Context) -> Result<Reply, Error> {
         .consequence("The organization can claim the domain again.")
         .cancel(cx.link("Keep it", &tab_of(organization)));
     form.serve(&cx, question(&cx, organization, format!("Remove the claim to {name}?")), async |_| {
-        cx.core.admin().withdraw_domain_claim(&cx.actor, &cx.realm, organization, name).await?;
+        cx.admin.withdraw_domain_claim(organization, name).await?;
         Ok(cx.done(&tab_of(organization), "The claim is removed."))
     })
     .await
@@ -213,11 +210,7 @@ async fn send_link(cx: Context) -> Result<Reply, Error> {
     );
     form.serve(&cx, page, async |submission| {
         let input: SetUpLinkInput = submission.input()?;
-        let sent = cx
-            .core
-            .admin()
-            .send_set_up_link(&cx.actor, &cx.realm, organization, &input, &emails(&cx))
-            .await?;
+        let sent = cx.admin.send_set_up_link(organization, &input, &emails(&cx)).await?;
         sent.map_err(|reason| not_sent(&cx, &reason))?;
         Ok(cx.done(&tab_of(organization), "The set-up link is sent."))
     })
@@ -230,7 +223,7 @@ async fn revoke_link(cx: Context) -> Result<Reply, Error> {
         .consequence("It stops working at once. Domains that were proved with it stay.")
         .cancel(cx.link("Keep it", &tab_of(organization)));
     form.serve(&cx, question(&cx, organization, "Revoke the set-up link?"), async |_| {
-        cx.core.admin().revoke_set_up_link(&cx.actor, &cx.realm, organization).await?;
+        cx.admin.revoke_set_up_link(organization).await?;
         Ok(cx.done(&tab_of(organization), "The set-up link is revoked."))
     })
     .await

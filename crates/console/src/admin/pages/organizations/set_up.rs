@@ -1,6 +1,6 @@
 //! Creates an organization with its domains and its identity provider, from one form.
 
-use keyraft_management::{AdministrationExt as _, organizations::HomeProvider};
+use keyraft_management::organizations::HomeProvider;
 use keyraft_model::{ListKey, setting::broker_config};
 
 use super::{
@@ -137,8 +137,7 @@ async fn set_up(cx: Context) -> Result<Reply, Error> {
             Some(new) => HomeProvider::New(&new.input),
             None => HomeProvider::Stored(submission.text(STORED)),
         };
-        let created =
-            cx.core.admin().set_up_organization(&cx.actor, &cx.realm, &input, provider, routing).await;
+        let created = cx.admin.set_up_organization(&input, provider, routing).await;
         let created = created.map_err(identity_providers::at_field)?;
         let warning = new.as_ref().and_then(|new| new.warning.as_deref());
         let message = with_warning(&format!("The organization {} is set up.", created.name), warning);

@@ -1,9 +1,6 @@
 //! Creates, edits and deletes an organization.
 
-use keyraft_management::{
-    AdministrationExt as _,
-    organizations::{Members, representation},
-};
+use keyraft_management::organizations::{Members, representation};
 use keyraft_model::{Organization, organization::settings::KEYS};
 use keyraft_oidc::authorize::checks::is_redirect_uri;
 use keyraft_realm::organization_index::{groups_of, identity_providers_of};
@@ -91,12 +88,7 @@ pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
         .essentials(["name", "alias", DOMAINS])
         .cancel(cx.link("Cancel", "organizations"));
     form.serve(&cx, page, async |submission| {
-        let created = cx
-            .core
-            .admin()
-            .create_organization(&cx.actor, &cx.realm, &submission.input()?)
-            .await
-            .map_err(at_field)?;
+        let created = cx.admin.create_organization(&submission.input()?).await.map_err(at_field)?;
         Ok(cx.done(&page_of(&created), format!("The organization {} is created.", created.name)))
     })
     .await
@@ -105,7 +97,7 @@ pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
 /// Warns of a redirect URL that the client `account` does not allow, and that an invitation leads to nonetheless.
 async fn redirect_warning(cx: &Context, organization: &Organization) -> Result<Option<Notice>, Error> {
     let Some(url) = organization.redirect_url.as_deref() else { return Ok(None) };
-    if let Some(account) = cx.core.client(&cx.realm, "account").await?
+    if let Some(account) = cx.gateway.client(&cx.realm, "account").await?
         && is_redirect_uri(&account.client, cx.origin.client_base(&cx.realm, &account.client), url)
     {
         return Ok(None);
@@ -137,7 +129,7 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     let page =
         frame(&cx, organization).with_all(waiting).with_all(redirect_warning(&cx, organization).await?);
     form.serve(&cx, page, async |submission| {
-        cx.core.admin().update_organization(&cx.actor, &cx.realm, organization, &submission.input()?).await?;
+        cx.admin.update_organization(organization, &submission.input()?).await?;
         Ok(cx.saved())
     })
     .await
@@ -152,12 +144,8 @@ async fn fate_of_members(cx: &Context, organization: &Organization) -> Result<[S
     }
     let id = &organization.id;
     let query = Members { managed: Some(true), ..Members::default() };
-    let total = cx.core.admin().count_organization_members(&cx.actor, &cx.realm, id).await?;
-    let managed = cx
-        .core
-        .admin()
-        .list_organization_members(&cx.actor, &cx.realm, id, &query, 0, Some(MAX_COUNTED.into()))
-        .await?;
+    let total = cx.admin.count_organization_members(id).await?;
+    let managed = cx.admin.list_organization_members(id, &query, 0, Some(MAX_COUNTED.into())).await?;
     let bound = if managed.len() == usize::from(MAX_COUNTED) { "At least " } else { "" };
     Ok([
         format!(
@@ -189,7 +177,7 @@ pub(super) async fn delete(cx: Context) -> Result<Reply, Error> {
         .consequence("The links in its invitations stop working.")
         .cancel(cx.link("Keep it", &page_of(organization)));
     form.serve(&cx, question(&cx, organization, format!("Delete the organization {name}?")), async |_| {
-        cx.core.admin().delete_organization(&cx.actor, &cx.realm, id).await?;
+        cx.admin.delete_organization(id).await?;
         Ok(cx.done("organizations", format!("The organization {name} is deleted.")))
     })
     .await

@@ -1,6 +1,6 @@
 //! The provider and the second factor that an organization requires of its members.
 
-use keyraft_management::{AdministrationExt as _, organizations::SignInRulesInput};
+use keyraft_management::organizations::SignInRulesInput;
 use keyraft_realm::organization_index::identity_providers_of;
 
 use super::{find, frame, page_of};
@@ -45,7 +45,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
         form.api_calls(|body| vec![ApiCall::new("PUT", page_of(organization) + "/sign-in-rules").json(body)]);
     form.serve(&cx, frame(&cx, organization), async |submission| {
         let input: SignInRulesInput = submission.input()?;
-        cx.core.admin().set_sign_in_rules(&cx.actor, &cx.realm, organization, input.rules()).await?;
+        cx.admin.set_sign_in_rules(organization, input.rules()).await?;
         Ok(cx.saved())
     })
     .await

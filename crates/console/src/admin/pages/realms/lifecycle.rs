@@ -1,7 +1,6 @@
 //! Renames and deletes a realm, and clears its caches.
 
 use keyraft_management::{
-    AdministrationExt as _,
     realms::{CacheKind, RealmPatch},
     users::UserQuery,
 };
@@ -46,7 +45,7 @@ pub(super) async fn rename(cx: Context) -> Result<Reply, Error> {
             return Err(invalid("realm", "Write a name other than the current one."));
         }
         let patch = RealmPatch(submission.input()?);
-        cx.core.admin().patch_realm(&cx.actor, &cx.realm, &patch).await.map_err(at_name)?;
+        cx.admin.patch_realm(&patch).await.map_err(at_name)?;
         let message = format!("The realm {old} is now named {name}.");
         if !is_home(&cx) {
             return Ok(Reply::Done { url: cx.url_in(name, "settings"), message });
@@ -64,12 +63,12 @@ async fn contents(cx: &Context) -> Result<Vec<String>, Error> {
     let realm = &cx.realm;
     let mut parts = Vec::new();
     parts.push(if cx.has(Permission::ViewUsers) {
-        count(cx.core.admin().count_users(&cx.actor, realm, &UserQuery::default()).await?, "user", "users")
+        count(cx.admin.count_users(&UserQuery::default()).await?, "user", "users")
     } else {
         "all users".to_owned()
     });
     parts.push(if cx.has(Permission::ViewClients) {
-        count(cx.core.admin().list_clients(realm, None, 0, None).await?.len(), "client", "clients")
+        count(cx.gateway.list_clients(realm, None, 0, None).await?.len(), "client", "clients")
     } else {
         "all clients".to_owned()
     });
@@ -100,7 +99,7 @@ pub(super) async fn delete(cx: Context) -> Result<Reply, Error> {
         form = form.consequence(Text::strong("Your own account is in this realm, and is deleted with it."));
     }
     form.serve(&cx, page(&cx, "Delete realm", format!("Delete the realm {name}?")), async |_| {
-        cx.core.admin().delete_realm(&cx.actor, &cx.realm).await?;
+        cx.admin.delete_realm().await?;
         let message = format!("The realm {name} is deleted.");
         if is_home(&cx) {
             let page =
@@ -119,7 +118,7 @@ pub(super) async fn clear_caches(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", "settings"));
     let page = page(&cx, "Clear caches", format!("Clear the caches of {}?", cx.realm.name));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().clear_cache(&cx.actor, &cx.realm, CacheKind::Realm).await?;
+        cx.admin.clear_cache(CacheKind::Realm).await?;
         Ok(cx.done("settings", "The caches are cleared."))
     })
     .await

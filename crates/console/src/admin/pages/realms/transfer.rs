@@ -4,7 +4,6 @@ use keyraft_management::realms::RealmDocument;
 use keyraft_model::Conflict;
 use keyraft_realm::representation::json;
 use keyraft_transfer::{
-    Transfer,
     export::PartialExport,
     import::partial::{IfExists, PartialImport},
     memory,
@@ -45,10 +44,7 @@ pub(super) async fn import(cx: Context) -> Result<Reply, Error> {
         super::json_file::require_rendered(&document)?;
         json::strip_nulls(&mut document);
         reserve_total(memory::of_realm(&document)).await.map_err(refused_body)?;
-        let report = Transfer::new(&cx.core)
-            .create_realm(&cx.actor, RealmDocument(document))
-            .await
-            .map_err(at_file)?;
+        let report = cx.gateway.create_realm(&cx.admin, RealmDocument(document)).await.map_err(at_file)?;
         Ok(report::of_realm(&cx, &report).into())
     })
     .await
@@ -84,8 +80,7 @@ pub(super) async fn import_partially(cx: Context) -> Result<Reply, Error> {
         super::json_file::require_rendered(&document.0)?;
         reserve_total(memory::of_partial_import(&document.0)).await.map_err(refused_body)?;
         let if_exists = IfExists::from_name(submission.text("ifResourceExists")).unwrap_or(IfExists::Fail);
-        let results =
-            Transfer::new(&cx.core).import_partially(&cx.actor, &cx.realm, &document, if_exists).await;
+        let results = cx.gateway.import_partially(&cx.admin, &document, if_exists).await;
         Ok(report::of_parts(&cx, &results.map_err(at_file)?).into())
     })
     .await
@@ -118,8 +113,7 @@ pub(super) async fn export(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Back to the settings", "settings"));
     form.serve(&cx, page, async |submission| {
         let parts = parts(&submission.body);
-        let exported =
-            Value::from(Transfer::new(&cx.core).export_partially(&cx.actor, &cx.realm, parts).await?);
+        let exported = Value::from(cx.gateway.export_partially(&cx.admin, parts).await?);
         let name = format!("{}-realm.json", cx.realm.name);
         Ok(Reply::download(&name, "application/json", format!("{exported:#}\n")))
     })

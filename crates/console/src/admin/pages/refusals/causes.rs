@@ -48,7 +48,7 @@ fn of_sentence(text: &str) -> Cause {
 /// Some codes have several meanings, which the event's type or details tell apart.
 fn of_error_in(refusal: &Event, error: EventError) -> Cause {
     let has = |detail: &str| refusal.details.contains_key(detail);
-    match (error, EventType::from_name(&refusal.kind)) {
+    match (error, refusal.kind.known()) {
         (EventError::InvalidRedirectUri, Some(EventType::LogoutError)) => Cause::InvalidLogoutUri,
         (EventError::InvalidCode, Some(EventType::CodeToTokenError)) => Cause::InvalidAuthorizationCode,
         (EventError::InvalidToken, Some(EventType::RefreshTokenError)) => Cause::InvalidRefreshToken,

@@ -45,12 +45,13 @@ async fn entity(cx: &Context, parameter: &str, refusal: &Event) -> Result<Option
     let realm = &cx.realm;
     let details = &refusal.details;
     // The permissions of the UMA grant belong to its audience.
-    let audience =
-        details.get("audience").filter(|_| refusal.kind == EventType::PermissionTokenError.as_str());
+    let audience = details.get("audience").filter(|_| refusal.kind == EventType::PermissionTokenError);
     let client_id = details.get("restricted_client_id").or(audience).or(refusal.client_id.as_ref());
     Ok(match (parameter, client_id, refusal.user_id.as_deref()) {
-        ("{client}", Some(id), _) => cx.core.client(realm, id).await?.map(|view| view.client.id.to_string()),
-        ("{user}", _, Some(id)) => cx.core.user(realm, &id.into()).await?.map(|_| id.to_owned()),
+        ("{client}", Some(id), _) => {
+            cx.gateway.client(realm, id).await?.map(|view| view.client.id.to_string())
+        }
+        ("{user}", _, Some(id)) => cx.gateway.user(realm, &id.into()).await?.map(|_| id.to_owned()),
         ("{provider}", ..) => {
             let alias = details.get("identity_provider");
             let provider = realm.identity_providers.iter().find(|known| Some(&known.alias) == alias);

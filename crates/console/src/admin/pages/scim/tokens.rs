@@ -1,6 +1,6 @@
 //! The long-lived tokens of the SCIM server.
 
-use keyraft_management::{AdministrationExt as _, scim_tokens::is_suspended};
+use keyraft_management::scim_tokens::is_suspended;
 use keyraft_model::{EntityKind, Organization, ScimToken};
 
 use super::{base_url, frame, off_notice, steps};
@@ -70,7 +70,7 @@ fn row(cx: &Context, token: &ScimToken) -> Row {
 
 async fn list(cx: Context) -> Result<Page, Error> {
     let organization = chosen(&cx)?;
-    let mut tokens = cx.core.admin().list_scim_tokens(&cx.actor, &cx.realm).await?;
+    let mut tokens = cx.admin.list_scim_tokens().await?;
     tokens.retain(|token| organization.is_none_or(|own| token.organization_id.as_ref() == Some(&own.id)));
     let owner = organization.map_or("This realm", |own| own.name.as_str());
     let page = frame(&cx, format!("{owner} has {}.", count(tokens.len(), "token", "tokens")))
@@ -128,8 +128,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         &cx,
         page(&cx, "Create token", "Let a directory provision users and groups."),
         async |submission| {
-            let (token, secret) =
-                cx.core.admin().create_scim_token(&cx.actor, &cx.realm, &submission.input()?).await?;
+            let (token, secret) = cx.admin.create_scim_token(&submission.input()?).await?;
             let page = page(&cx, "SCIM token", "Copy the token now. It is not shown again.")
                 .action(cx.link("Done", LIST).primary())
                 .with_all(off_notice(&cx))
@@ -143,7 +142,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
 }
 
 async fn revoke(cx: Context) -> Result<Reply, Error> {
-    let token = cx.core.admin().scim_token(&cx.actor, &cx.realm, cx.parameter("id")).await?;
+    let token = cx.admin.scim_token(cx.parameter("id")).await?;
     let name = &token.name;
     let form = Form::destructive(format!("Revoke {name}"))
         .consequence(
@@ -152,7 +151,7 @@ async fn revoke(cx: Context) -> Result<Reply, Error> {
         .consequence("The users and groups that it created stay.")
         .cancel(cx.link("Keep it", LIST));
     form.serve(&cx, page(&cx, "Revoke token", &format!("Revoke the token {name}?")), async |_| {
-        cx.core.admin().revoke_scim_token(&cx.actor, &cx.realm, &token.id).await?;
+        cx.admin.revoke_scim_token(&token.id).await?;
         Ok(cx.done(LIST, format!("The token {name} is revoked.")))
     })
     .await

@@ -1,6 +1,6 @@
 //! The API keys and delegations of the realm and of a user, and the form that revokes one.
 
-use keyraft_management::{AdministrationExt as _, agent_access::ListedAccess};
+use keyraft_management::agent_access::ListedAccess;
 use keyraft_model::EntityKind;
 
 use crate::admin::{pages::users, prelude::*};
@@ -58,8 +58,7 @@ fn table(cx: &Context, all: &[ListedAccess], shows_user: bool) -> Table {
 
 async fn of_realm(cx: Context) -> Result<Page, Error> {
     let paging = Paging::of(&cx);
-    let found =
-        cx.core.admin().list_realm_agent_access(&cx.actor, &cx.realm, paging.offset(), Paging::LIMIT).await?;
+    let found = cx.admin.list_realm_agent_access(paging.offset(), Paging::LIMIT).await?;
     let (found, pager) = paging.queried(&cx, found);
     let table = table(&cx, &found, true).empty("No user has an API key or has delegated to anyone.");
     let page =
@@ -69,7 +68,7 @@ async fn of_realm(cx: Context) -> Result<Page, Error> {
 
 async fn of_user(cx: Context) -> Result<Page, Error> {
     let record = cx.user().await?;
-    let all = cx.core.admin().list_agent_access(&cx.actor, &cx.realm, &record.user.id).await?;
+    let all = cx.admin.list_agent_access(&record.user.id).await?;
     let table = table(&cx, &all, false).empty("This user has no API key and has delegated to nobody.");
     Ok(users::frame(&cx, &record).await?.with(table))
 }
@@ -78,7 +77,7 @@ async fn revoke(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let user = &record.user;
     let id = cx.parameter("id");
-    let all = cx.core.admin().list_agent_access(&cx.actor, &cx.realm, &user.id).await?;
+    let all = cx.admin.list_agent_access(&user.id).await?;
     let listed =
         all.iter().find(|listed| listed.access.id == id).ok_or(Error::NotFound(EntityKind::AgentAccess))?;
     let list = path!("users/{}/agent-access", user.id);
@@ -93,7 +92,7 @@ async fn revoke(cx: Context) -> Result<Reply, Error> {
         .api_calls(|_| vec![ApiCall::new("DELETE", path!("users/{}/agent-access/{}", user.id, id))])
         .cancel(cx.link("Keep it", &list));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().revoke_agent_access(&cx.actor, &cx.realm, &user.id, id).await?;
+        cx.admin.revoke_agent_access(&user.id, id).await?;
         Ok(cx.done(&list, format!("The access of {name} is revoked.")))
     })
     .await

@@ -1,7 +1,7 @@
 //! The realm's not-before time, and pushing it to the admin URLs of clients.
 
-use keyraft_core::services::admin_urls::{AdminAction, notify_clients};
-use keyraft_management::{AdministrationExt as _, realms::RealmPatch};
+use keyraft_core::services::admin_urls::AdminAction;
+use keyraft_management::realms::RealmPatch;
 use keyraft_model::{Client, UnixMs};
 
 use crate::admin::prelude::*;
@@ -66,7 +66,7 @@ async fn set_not_before(cx: Context, is_now: bool) -> Result<Reply, Error> {
         })
         .cancel(cx.link("Cancel", PAGE));
     form.serve(&cx, Page::new("Revocation", lede).crumb(cx.link("Sessions", PAGE)), async |_| {
-        cx.core.admin().patch_realm(&cx.actor, &cx.realm, &patch).await?;
+        cx.admin.patch_realm(&patch).await?;
         let message = if is_now { "The not-before time is set." } else { "The not-before time is cleared." };
         Ok(super::after_sign_out(&cx, is_own, PAGE, message.to_owned()))
     })
@@ -84,9 +84,9 @@ async fn push(cx: Context) -> Result<Reply, Error> {
         let action = AdminAction::NotBefore(cx.realm.not_before);
         let cx = &cx;
         let push = |clients: Vec<Client>| async move {
-            notify_clients(&cx.core, &cx.realm, &clients, |_| action).await
+            cx.gateway.notify_clients(&cx.realm, &clients, |_| action).await
         };
-        let result = cx.core.admin().push_realm_revocation(&cx.actor, &cx.realm, push).await?;
+        let result = cx.admin.push_realm_revocation(push).await?;
         Ok(cx.done(PAGE, describe(&result)))
     })
     .await

@@ -52,11 +52,11 @@ pub(super) async fn sessions_table(
 ) -> Result<Table, Error> {
     let ids = sessions.iter().flat_map(|session| session.clients.keys());
     let ids: Vec<_> = ids.filter(|id| cx.actor.sees_sessions_at(&cx.realm, id)).cloned().collect();
-    let names = cx.core.client_ids(&cx.realm, ids).await?;
+    let names = cx.gateway.client_ids(&cx.realm, ids).await?;
     let mut rows = Vec::new();
     for session in sessions {
         // The sessions of a deleted user are about to be removed.
-        let Some(record) = cx.core.user(&cx.realm, &session.user).await? else { continue };
+        let Some(record) = cx.gateway.user(&cx.realm, &session.user).await? else { continue };
         let user = cx.link(&record.user.username, &path!("users/{}/sessions", session.user));
         let note = match session.kind {
             SessionKind::Offline => "Offline",

@@ -1,6 +1,6 @@
 //! The switch of the admin protections, with the clients that they refuse and the mapper types that they allow.
 
-use keyraft_management::{AdministrationExt as _, admin_protections::RefusedClient, realms::RealmPatch};
+use keyraft_management::{admin_protections::RefusedClient, realms::RealmPatch};
 use keyraft_model::{
     ClientUuid,
     realm_attribute::{ADMIN_MAPPER_TYPES, ADMIN_PROTECTIONS, CONSOLE_FRESH_SIGN_IN},
@@ -62,9 +62,8 @@ fn refused_clients(cx: &Context, refused: Vec<RefusedClient>) -> Section {
 }
 
 pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
-    let admin = cx.core.admin();
     let refused = if cx.has(Permission::ViewClients) {
-        Some(admin.list_refused_admin_clients(&cx.actor, &cx.realm).await?)
+        Some(cx.admin.list_refused_admin_clients().await?)
     } else {
         None
     };
@@ -89,9 +88,9 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
         let admitted = take(&mut patch, ADMITTED).unwrap_or_default();
         let ids: Vec<_> = strings(&admitted).map(ClientUuid::from).collect();
         // They come first, so that none of their requests is refused in between.
-        admin.admit_admin_clients(&cx.actor, &cx.realm, &ids).await?;
+        cx.admin.admit_admin_clients(&ids).await?;
         let patch = RealmPatch(patch.as_object().cloned().unwrap_or_default());
-        admin.patch_realm(&cx.actor, &cx.realm, &patch).await?;
+        cx.admin.patch_realm(&patch).await?;
         Ok(cx.saved())
     });
     Ok(match reply.await? {

@@ -1,6 +1,6 @@
 //! The themes and branding of the realm's pages and emails.
 
-use keyraft_management::{AdministrationExt as _, branding_images::ImageInfo};
+use keyraft_management::branding_images::ImageInfo;
 use keyraft_model::{
     Realm,
     branding::{IMPRINT, PRIVACY, TERMS, ThemeKind},
@@ -46,7 +46,7 @@ pub(super) fn fields(images: &[ImageInfo]) -> Groups {
 }
 
 async fn edit(cx: Context) -> Result<Reply, Error> {
-    let images = cx.core.admin().list_branding_images(&cx.actor, &cx.realm).await?;
+    let images = cx.admin.list_branding_images().await?;
     let form = form(stored(&cx), fields(&images), |patch| branding::check(&cx.realm.attributes, patch));
     let typed = form.typed(&cx);
     let attributes = branding::patched(&cx.realm.attributes, &typed);

@@ -1,7 +1,6 @@
 //! The realm's mail server, and a test of it.
 
 use keyraft_core::services::mail::{MailError, Smtp};
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Attributes, HasSettings as _, JsonObject, Realm, Setting, User, setting::smtp_config};
 use keyraft_oidc::emails::EmailRequest;
 
@@ -127,7 +126,7 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
 async fn send_test(cx: &Context, settings: Attributes, address: &str) -> Result<String, Error> {
     let request = EmailRequest { realm: &cx.realm, origin: &cx.origin, headers: &cx.headers };
     let user = User { email: Some(address.to_owned()), ..cx.principal().user.user.clone() };
-    let sent = cx.core.admin().send_test_email(&cx.actor, &cx.realm, settings, &user, &request).await?;
+    let sent = cx.admin.send_test_email(settings, &user, &request).await?;
     sent.map_err(|error| failure(&error))?;
     Ok(format!("The mail server accepted a test email for {address}."))
 }

@@ -2,7 +2,7 @@
 //!
 //! The retention of admin events is a realm attribute, so the permissions for the realm's settings apply to it.
 
-use keyraft_management::{AdministrationExt as _, events::settings::EventSettingsInput, realms::RealmPatch};
+use keyraft_management::{events::settings::EventSettingsInput, realms::RealmPatch};
 use keyraft_model::{EventType, JsonObject, realm_attribute::ADMIN_EVENTS_EXPIRATION};
 use keyraft_realm::representation::input::Input as _;
 
@@ -90,13 +90,10 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let (config, patch) = split(&cx, &submission.body);
         if let Some(config) = config {
-            cx.core
-                .admin()
-                .update_event_settings(&cx.actor, &cx.realm, &EventSettingsInput::from_object(config)?)
-                .await?;
+            cx.admin.update_event_settings(&EventSettingsInput::from_object(config)?).await?;
         }
         if let Some(patch) = patch {
-            cx.core.admin().patch_realm(&cx.actor, &cx.realm, &RealmPatch(patch)).await?;
+            cx.admin.patch_realm(&RealmPatch(patch)).await?;
         }
         Ok(cx.saved())
     })

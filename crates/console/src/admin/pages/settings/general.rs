@@ -1,7 +1,7 @@
 //! The general settings, the endpoints, and the links to the acts on the whole realm.
 
 use http::Uri;
-use keyraft_management::{AdministrationExt as _, realms::RealmInput};
+use keyraft_management::realms::RealmInput;
 use keyraft_model::{
     JsonObject, Realm, Setting, levels,
     realm_attribute::{self, ABUSE_LIMITS_PREFIX, ACR_LOA_MAP, ACR_URI_MAP, FRONTEND_URL},
@@ -62,7 +62,7 @@ pub(super) fn fields() -> Groups {
 
 /// The fields, without the switches of features that the server does not run.
 fn offered_fields(cx: &Context) -> Groups {
-    let features = cx.core.features();
+    let features = cx.gateway.features();
     let mut groups = fields();
     for (_, fields) in &mut groups {
         fields.retain(|field| match field.key.as_str() {
@@ -156,7 +156,7 @@ async fn migration(cx: &Context) -> Result<Option<Section>, Error> {
     if !cx.realm.is_migrated() {
         return Ok(None);
     }
-    let Some(last) = cx.core.admin().find_migration(&cx.actor, &cx.realm).await? else { return Ok(None) };
+    let Some(last) = cx.admin.find_migration().await? else { return Ok(None) };
     let facts = Facts::new()
         .with("Keycloak version", &last.origin.version)
         .with("Copied", Text::time(last.origin.read_at))

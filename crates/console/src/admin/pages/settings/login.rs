@@ -1,7 +1,6 @@
 //! The options of the sign-in pages, and the role of email addresses.
 
-use keyraft_core::{RealmView, identity::actor::Actor};
-use keyraft_management::{AdministrationExt as _, flows::ExecutionUpdate};
+use keyraft_management::{CheckedOperations, flows::ExecutionUpdate};
 use keyraft_model::{
     Execution, HasSettings as _, Requirement, WebAuthnPolicyKind,
     realm_attribute::{
@@ -51,7 +50,11 @@ pub(super) fn fields() -> Groups {
         Field::attribute(NEW_DEVICE_EMAIL),
         Field::attribute(LOGIN_HOOK),
     ];
-    vec![("Sign-in page", page), ("Usernames and email addresses", names), ("Further checks", advanced(checks))]
+    vec![
+        ("Sign-in page", page),
+        ("Usernames and email addresses", names),
+        ("Further checks", advanced(checks)),
+    ]
 }
 
 /// The remedy that the home page offers for a password reset without the second factor.
@@ -119,7 +122,7 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         super::patch(&cx, &submission).await?;
         if submission.body["attributes"][OFFER_RECOVERY_CODES.key] == "true" {
-            accept_recovery_codes(&cx, &cx.actor, realm).await?;
+            accept_recovery_codes(&cx.admin).await?;
         }
         Ok(cx.saved())
     })
@@ -127,11 +130,8 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
 }
 
 /// Turns on the browser flow's step for recovery codes, if it has a disabled one.
-pub(in crate::admin::pages) async fn accept_recovery_codes(
-    cx: &Context,
-    actor: &Actor,
-    realm: &RealmView,
-) -> Result<(), Error> {
+pub(in crate::admin::pages) async fn accept_recovery_codes(admin: &CheckedOperations) -> Result<(), Error> {
+    let realm = admin.realm();
     let Some(flow) = realm.flow_by_alias(&realm.browser_flow) else { return Ok(()) };
     let is_off = |step: &Execution| {
         step.authenticator.as_deref() == Some(providers::id_of(Authenticator::RecoveryCodeForm))
@@ -154,5 +154,5 @@ pub(in crate::admin::pages) async fn accept_recovery_codes(
         priority: Some(step.priority),
         ..ExecutionUpdate::default()
     };
-    cx.core.admin().update_execution(actor, realm, flow, &update).await.map_err(|error| refused(error, ""))
+    admin.update_execution(flow, &update).await.map_err(|error| refused(error, ""))
 }

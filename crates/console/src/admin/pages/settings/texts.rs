@@ -1,6 +1,5 @@
 //! The realm's own texts, which replace the built-in ones of its pages and emails.
 
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Conflict, EntityKind, text};
 use keyraft_realm::representation::{input::AttributesInput, json};
 use keyraft_web::messages::{Bundle, RealmLocales};
@@ -57,7 +56,7 @@ fn put_call(locale: &str, key: &str, text: &Value) -> ApiCall {
 
 async fn put(cx: &Context, locale: &str, key: &str, text: &str) -> Result<(), Error> {
     let input = AttributesInput([(key.to_owned(), Some(text.to_owned()))].into());
-    cx.core.admin().put_localization_texts(&cx.actor, &cx.realm, locale, &input).await
+    cx.admin.put_localization_texts(locale, &input).await
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
@@ -160,7 +159,7 @@ async fn import(cx: Context) -> Result<Reply, Error> {
         let input = AttributesInput(
             texts.into_iter().map(|(key, text)| (key, text.as_str().map(str::to_owned))).collect(),
         );
-        cx.core.admin().put_localization_texts(&cx.actor, &cx.realm, locale, &input).await?;
+        cx.admin.put_localization_texts(locale, &input).await?;
         Ok(cx.done(&list_path(locale), count(input.0.len(), "text is imported.", "texts are imported.")))
     })
     .await
@@ -209,7 +208,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         .consequence(consequence)
         .cancel(cx.link("Keep it", &list_path(locale)));
     form.serve(&cx, page(&cx, key, format!("Delete the text {key} for {locale}?")), async |_| {
-        cx.core.admin().remove_localization_text(&cx.actor, &cx.realm, locale, key).await?;
+        cx.admin.remove_localization_text(locale, key).await?;
         Ok(cx.done(&list_path(locale), format!("The text {key} is deleted.")))
     })
     .await
@@ -223,7 +222,7 @@ async fn delete_locale(cx: Context) -> Result<Reply, Error> {
         .consequence("Users see the built-in texts again.")
         .cancel(cx.link("Keep them", &list_path(locale)));
     form.serve(&cx, page(&cx, "Delete texts", format!("Delete all texts for {locale}?")), async |_| {
-        cx.core.admin().remove_localization_texts(&cx.actor, &cx.realm, locale).await?;
+        cx.admin.remove_localization_texts(locale).await?;
         Ok(cx.done(LIST, format!("The texts for {locale} are deleted.")))
     })
     .await

@@ -6,7 +6,6 @@ use http::{HeaderMap, StatusCode};
 use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_core::{ClientView, UserRecord};
 use keyraft_crypto::jose;
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::EntityKind;
 use keyraft_oidc::{
     local_client::{self, CodeRedemption},
@@ -26,8 +25,11 @@ pub(super) async fn show(cx: Context) -> Result<Page, Error> {
             "It began in another browser, or before you last signed in to the console.",
         ));
     };
-    let view =
-        cx.core.client_by_id(&cx.realm, &pending.client).await?.ok_or(Error::NotFound(EntityKind::Client))?;
+    let view = cx
+        .gateway
+        .client_by_id(&cx.realm, &pending.client)
+        .await?
+        .ok_or(Error::NotFound(EntityKind::Client))?;
     require_control(&cx, &view).await?;
     let again = path!("test-sign-in?client={}", view.client.client_id);
     let Some(code) = cx.query.filled("code") else {
@@ -47,7 +49,7 @@ pub(super) async fn show(cx: Context) -> Result<Page, Error> {
         redirect_uri: &pending.redirect_uri,
         verifier: &pending.verifier,
     };
-    match local_client::redeem(&cx.oidc, &req, redemption).await? {
+    match local_client::redeem(cx.gateway.oidc(), &req, redemption).await? {
         Ok(tokens) => succeeded(&cx, &view, &tokens, &again).await,
         Err(cause) => {
             let cause = format!(
@@ -107,21 +109,21 @@ fn session_row(cx: &Context, sid: &str) -> Rows {
 }
 
 fn is_own_session(cx: &Context, sid: &str) -> bool {
-    sid == cx.core.public_sid_in_memory(&cx.session.ticket.sid)
+    sid == cx.gateway.public_sid_in_memory(&cx.session.ticket.sid)
 }
 
 /// The online and offline sessions with an id.
 async fn sessions(cx: &Context, sid: &str) -> Result<Vec<Arc<UserSession>>, Error> {
     let mut found = Vec::new();
     for kind in [SessionKind::Online, SessionKind::Offline] {
-        found.extend(cx.core.sessions.find(&cx.realm, sid, kind).await?);
+        found.extend(cx.gateway.find_session(&cx.realm, sid, kind).await?);
     }
     Ok(found)
 }
 
 async fn user_of(cx: &Context, sessions: &[Arc<UserSession>]) -> Result<Option<Arc<UserRecord>>, Error> {
     let Some(session) = sessions.first() else { return Ok(None) };
-    cx.core.user(&cx.realm, &session.user).await
+    cx.gateway.user(&cx.realm, &session.user).await
 }
 
 pub(super) async fn sign_out(cx: Context) -> Result<Reply, Error> {
@@ -143,7 +145,7 @@ pub(super) async fn sign_out(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", "home"));
     form.serve(&cx, Page::new(TITLE, format!("Sign {username} out?")), async |_| {
         for session in &sessions {
-            cx.core.admin().end_session(&cx.actor, &cx.realm, sid, session.kind).await?;
+            cx.admin.end_session(sid, session.kind).await?;
         }
         Ok(cx.done("home", format!("{username} is signed out.")))
     })

@@ -1,10 +1,7 @@
 //! The mappers of a user federation provider.
 
 use keyraft_core::directory::SyncKind;
-use keyraft_management::{
-    AdministrationExt as _,
-    components::{self, ldap::mapper_types},
-};
+use keyraft_management::components::{self, ldap::mapper_types};
 use keyraft_model::{Component, EntityKind};
 use keyraft_realm::{
     federation::{LDAP_MAPPER, is_ldap},
@@ -134,7 +131,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
     let effect = components::provider(LDAP_MAPPER, kind.id).map_or("", |kind| kind.help);
     let page = subpage(&cx, storage, "Add mapper", effect);
     form.serve(&cx, page, async |submission| {
-        let mapper = cx.core.admin().create_component(&cx.actor, &cx.realm, &submission.input()?).await?;
+        let mapper = cx.admin.create_component(&submission.input()?).await?;
         Ok(cx.done(&mapper_path(storage, &mapper), "The mapper is added."))
     })
     .await
@@ -153,7 +150,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Keep it", &mapper_path(storage, mapper)));
     let page = subpage(&cx, storage, name(mapper), format!("Delete the mapper {}?", name(mapper)));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().delete_component(&cx.actor, &cx.realm, &mapper.id).await?;
+        cx.admin.delete_component(&mapper.id).await?;
         Ok(cx.done(&list_path(storage), format!("The mapper {} is deleted.", name(mapper))))
     })
     .await
@@ -168,7 +165,7 @@ async fn show_history(cx: Context) -> Result<Page, Error> {
 /// Corrects Keycloak's default mappers of a new provider. They would never read an email address again, and may read the
 /// whole `cn` as the first name.
 pub(super) async fn correct_defaults(cx: &Context, storage: &Component) -> Result<(), Error> {
-    let Some(realm) = cx.core.realm_by_id(&cx.realm.id).await? else { return Ok(()) };
+    let Some(realm) = cx.gateway.realm_by_id(&cx.realm.id).await? else { return Ok(()) };
     let has = |mapper: &Component, key: &str, value: &str| {
         mapper.config.get(key).is_some_and(|all| *all == [value])
     };
@@ -179,11 +176,10 @@ pub(super) async fn correct_defaults(cx: &Context, storage: &Component) -> Resul
                 && has(mapper, "ldap.attribute", attribute)
         })
     };
-    let admin = cx.core.admin();
     // An old address may have been given to another person, who would get the user's reset links.
     if let Some(email) = mapper_of("email", "mail").filter(|_| !has(storage, "editMode", "UNSYNCED")) {
         let always = json!({"config": {"always.read.value.from.ldap": ["true"]}});
-        admin.update_component(&cx.actor, &realm, &email.id, &parse_body(&always)?).await?;
+        cx.admin.with_realm(&realm).update_component(&email.id, &parse_body(&always)?).await?;
     }
     let Some(first_name) = mapper_of("firstName", "cn") else { return Ok(()) };
     let writes = has(first_name, "read.only", "false");
@@ -191,10 +187,10 @@ pub(super) async fn correct_defaults(cx: &Context, storage: &Component) -> Resul
         "name": "full name", "providerId": "full-name-ldap-mapper", "providerType": LDAP_MAPPER, "parentId": storage.id,
         "config": {"ldap.full.name.attribute": ["cn"], "read.only": [(!writes).to_string()], "write.only": [writes.to_string()]},
     });
-    admin.create_component(&cx.actor, &realm, &parse_body(&full_name)?).await?;
+    cx.admin.with_realm(&realm).create_component(&parse_body(&full_name)?).await?;
     if !writes {
-        return admin.delete_component(&cx.actor, &realm, &first_name.id).await;
+        return cx.admin.with_realm(&realm).delete_component(&first_name.id).await;
     }
     let given_name = json!({"config": {"ldap.attribute": ["givenName"], "is.mandatory.in.ldap": ["false"]}});
-    admin.update_component(&cx.actor, &realm, &first_name.id, &parse_body(&given_name)?).await
+    cx.admin.with_realm(&realm).update_component(&first_name.id, &parse_body(&given_name)?).await
 }

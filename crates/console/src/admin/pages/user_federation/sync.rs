@@ -70,7 +70,7 @@ fn skipped(run: &SyncRun) -> Option<Table> {
 
 async fn status(cx: Context) -> Result<Page, Error> {
     let storage = ldap(&cx)?;
-    let status = cx.core.directory_sync_status(&cx.actor, &cx.realm, &storage.id).await?;
+    let status = cx.admin.directory_sync_status(&storage.id).await?;
     let mut users = Section::new("Users").with(match status.last_sync {
         Some(at) => {
             Paragraph::new(Text::join(["The last complete sync started".into(), Text::time(at)], " "))
@@ -160,7 +160,7 @@ async fn start(
     }
     let page = super::subpage(cx, name(storage), format!("{}?", title(&kind)));
     form.serve(cx, page, async |_| {
-        let started = cx.core.start_directory_sync(&cx.actor, &cx.realm, &storage.id, kind).await?;
+        let started = cx.admin.start_directory_sync(&storage.id, kind).await?;
         let message =
             if started.is_ignored { "Another sync is in progress." } else { "The sync has started." };
         Ok(cx.done(&status, message))

@@ -1,7 +1,6 @@
 //! Tests the stored or the typed settings of a user federation provider.
 
 use keyraft_core::directory::{LdapTestStep, StepResult, kerberos::takes_tickets};
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ComponentId, setting::directory_config};
 use keyraft_realm::federation::is_ldap;
 
@@ -12,7 +11,7 @@ use crate::admin::{pages::identity_providers::test::BUTTON, prelude::*};
 pub(super) fn with_button<'a>(cx: &'a Context, form: Form<'a>, stored: Option<&'a ComponentId>) -> Form<'a> {
     form.test(BUTTON, move |submission| async move {
         let input = submission.input()?;
-        Ok(summary(&cx.core.admin().diagnose_unsaved_directory(&cx.actor, &cx.realm, stored, &input).await?))
+        Ok(summary(&cx.admin.diagnose_unsaved_directory(stored, &input).await?))
     })
 }
 
@@ -90,7 +89,7 @@ pub(super) async fn test(cx: Context) -> Result<Reply, Error> {
         super::subpage(&cx, "Test", lede).crumb(cx.link(name(storage), &storage_path(storage)))
     };
     form.serve(&cx, page(format!("Test the provider {}?", name(storage))), async |_| {
-        let steps = cx.core.diagnose_directory(&cx.actor, &cx.realm, &storage.id).await?;
+        let steps = cx.admin.diagnose_directory(&storage.id).await?;
         let again = cx.link("Test again", &format!("{}/test", storage_path(storage))).button().post();
         Ok(report(page(format!("The provider {} was tested.", name(storage))).action(again), &steps).into())
     })

@@ -1,7 +1,7 @@
 //! Adds an administrator in one step, and leads from the temporary administrator to a permanent one.
 
 use keyraft_core::RolesOf;
-use keyraft_management::{AdministrationExt as _, role_lists::RoleList, users::UserQuery};
+use keyraft_management::{role_lists::RoleList, users::UserQuery};
 use keyraft_model::{EntityKind, Role, User, user_attribute::TEMPORARY_ADMIN};
 use keyraft_realm::{admin_roles::MASTER, representation::role::RoleRepresentation};
 
@@ -26,7 +26,7 @@ async fn admin_role(cx: &Context) -> Result<Option<&Role>, Error> {
     if cx.realm.name == MASTER {
         return Ok(cx.realm.roles.find_by_name(None, "admin"));
     }
-    let management = cx.core.client(&cx.realm, "realm-management").await?;
+    let management = cx.gateway.client(&cx.realm, "realm-management").await?;
     Ok(management.and_then(|view| cx.realm.roles.find_by_name(Some(&view.client.id), "realm-admin")))
 }
 
@@ -59,10 +59,9 @@ async fn add(cx: Context) -> Result<Reply, Error> {
             return Err(Error::Denied("only a holder of this role may grant it"));
         }
 
-        let admin = cx.core.admin();
-        let user = admin.create_user(&cx.actor, &cx.realm, &submission.input()?).await?;
+        let user = cx.admin.create_user(&submission.input()?).await?;
         let list = RoleList { holder: RolesOf::User(&user.id), client: role.client.as_ref() };
-        admin.grant_roles(&cx.actor, &cx.realm, list, &reference).await?;
+        cx.admin.grant_roles(list, &reference).await?;
         Ok(cx.done("home", format!("{} is an administrator now.", user.username)))
     })
     .await
@@ -85,7 +84,7 @@ pub(in crate::admin::pages) async fn finding(cx: &Context) -> Result<Option<Find
 
     let attributes = vec![(TEMPORARY_ADMIN.to_owned(), "true".to_owned())];
     let query = UserQuery { attributes, enabled: Some(true), ..UserQuery::default() };
-    let found = cx.core.admin().list_users(&cx.actor, &cx.realm, &query, 0, Some(1)).await?;
+    let found = cx.admin.list_users(&query, 0, Some(1)).await?;
     let Some(temporary) = found.first() else { return Ok(None) };
 
     let problem = format!("{} is a temporary administrator.", temporary.username);
@@ -105,7 +104,7 @@ async fn permanent_administrator(cx: &Context) -> Result<Option<User>, Error> {
         return Ok(None);
     }
 
-    let holders = cx.core.admin().list_role_members(&cx.actor, &cx.realm, role, 0, Some(SAMPLE)).await?;
+    let holders = cx.admin.list_role_members(role, 0, Some(SAMPLE)).await?;
     Ok(holders.into_iter().find(|user| {
         user.enabled
             && user.service_account_client.is_none()

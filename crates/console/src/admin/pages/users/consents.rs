@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use keyraft_cluster::session::SessionKind;
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ClientUuid, Consent, EntityKind, User};
 
 use super::{frame, question};
@@ -32,13 +31,11 @@ fn list_path(user: &User) -> String {
 
 async fn grants(cx: &Context, user: &User) -> Result<BTreeMap<ClientUuid, Grant>, Error> {
     let mut grants = BTreeMap::<_, Grant>::new();
-    for consent in cx.core.admin().list_consents(&cx.actor, &cx.realm, &user.id).await? {
+    for consent in cx.admin.list_consents(&user.id).await? {
         let grant = grants.entry(consent.client.clone()).or_default();
         grant.consent = Some(consent);
     }
-    for session in
-        cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &user.id, &[SessionKind::Offline]).await?
-    {
+    for session in cx.admin.list_user_sessions(&user.id, &[SessionKind::Offline]).await? {
         for client in session.clients.keys() {
             grants.entry(client.clone()).or_default().offline_sessions += 1;
         }
@@ -50,7 +47,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let record = cx.user().await?;
     let grants = grants(&cx, &record.user).await?;
     let ids: Vec<_> = grants.keys().cloned().collect();
-    let names = cx.core.client_ids(&cx.realm, ids).await?;
+    let names = cx.gateway.client_ids(&cx.realm, ids).await?;
     let mut named: Vec<_> =
         grants.iter().filter_map(|(id, grant)| Some((names.get(id)?, id, grant))).collect();
     named.sort_by_key(|(name, ..)| *name);
@@ -95,7 +92,7 @@ async fn revoke(cx: Context) -> Result<Reply, Error> {
         .api_calls(|_| vec![ApiCall::new("DELETE", path!("users/{}/consents/{}", user.id, client_id))])
         .cancel(cx.link("Keep it", &list_path(user)));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().revoke_consent(&cx.actor, &cx.realm, &user.id, &view.client).await?;
+        cx.admin.revoke_consent(&user.id, &view.client).await?;
         Ok(cx.done(&list_path(user), format!("The access of {client_id} is revoked.")))
     })
     .await

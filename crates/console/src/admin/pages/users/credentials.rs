@@ -2,7 +2,6 @@
 
 use keyraft_core::{UserRecord, account::credentials::permission_to_delete, auth::passwords::NewPassword};
 use keyraft_crypto::Secret;
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     Credential, EntityKind, UnixMs, User,
     credential_type::{
@@ -97,7 +96,7 @@ fn details(credential: &Credential) -> Text {
 async fn list(cx: Context) -> Result<Page, Error> {
     let record = cx.user().await?;
     let user = &record.user;
-    let held = cx.core.list_credentials(&cx.actor, &cx.realm, &user.id).await?;
+    let held = cx.admin.list_credentials(&user.id).await?;
     let is_manageable = cx.actor.has_all_permissions_of_user(&cx.realm, &record);
     let is_person = user.service_account_client.is_none();
     let is_writable = federation::edit_mode(&cx.realm, user) != Some(federation::EditMode::ReadOnly);
@@ -166,11 +165,8 @@ async fn set_password(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let PasswordForm { password, temporary } = submission.input()?;
         let password = Secret::new(password.unwrap_or_default());
-        cx.core
-            .admin()
-            .reset_password(&cx.actor, &cx.realm, &record, NewPassword { password, temporary })
-            .await?;
-        let status = cx.core.admin().brute_force_status(&cx.actor, &cx.realm, &user.id).await.ok();
+        cx.admin.reset_password(&record, NewPassword { password, temporary }).await?;
+        let status = cx.admin.brute_force_status(&user.id).await.ok();
         let lockout = status.and_then(|status| lockout::Lockout::of(&cx, &status));
         let rest = lockout.map(|lockout| format!(" {} is still locked out {lockout}.", user.username));
         Ok(cx.done(&list_path(user), format!("The password is set.{}", rest.unwrap_or_default())))
@@ -180,7 +176,7 @@ async fn set_password(cx: Context) -> Result<Reply, Error> {
 
 /// The user's credentials, and the position of the one in the path.
 async fn find(cx: &Context, record: &UserRecord) -> Result<(Vec<Credential>, usize), Error> {
-    let held = cx.core.list_credentials(&cx.actor, &cx.realm, &record.user.id).await?;
+    let held = cx.admin.list_credentials(&record.user.id).await?;
     let index = held.iter().position(|credential| credential.id.as_str() == cx.parameter("credentialId"));
     Ok((held, index.ok_or(Error::NotFound(EntityKind::Credential))?))
 }
@@ -203,7 +199,7 @@ async fn label(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", &list_path(user)));
     form.serve(&cx, page, async |submission| {
         let label = submission.text(LABEL_FIELD);
-        cx.core.label_credential(&cx.actor, &cx.realm, &user.id, &credential.id, label).await?;
+        cx.admin.label_credential(&user.id, &credential.id, label).await?;
         Ok(cx.done(&list_path(user), "The label is saved."))
     })
     .await
@@ -228,7 +224,7 @@ async fn move_up(cx: Context) -> Result<Reply, Error> {
         })
         .cancel(cx.link("Cancel", &list_path(user)));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().move_credential(&cx.actor, &cx.realm, &user.id, &credential.id, behind).await?;
+        cx.admin.move_credential(&user.id, &credential.id, behind).await?;
         Ok(cx.done(&list_path(user), format!("{} is moved up.", name(credential))))
     })
     .await
@@ -257,9 +253,9 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         .hint("Otherwise each sign-in asks for a recovery code. Keep them if the user still has them.");
     let form = if codes.is_some() { form.field(offer) } else { form };
     form.serve(&cx, question(&cx, user, "Delete credential", lede), async |submission| {
-        cx.core.delete_credential(&cx.actor, &cx.realm, &user.id, &credential.id).await?;
+        cx.admin.delete_credential(&user.id, &credential.id).await?;
         if let Some(codes) = codes.filter(|_| submission.body[CODES_FIELD] == true) {
-            cx.core.delete_credential(&cx.actor, &cx.realm, &user.id, &codes.id).await?;
+            cx.admin.delete_credential(&user.id, &codes.id).await?;
         }
         Ok(cx.done(&list_path(user), "The credential is deleted."))
     })

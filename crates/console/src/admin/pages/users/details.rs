@@ -1,10 +1,7 @@
 //! Creates, edits and deletes a user.
 
 use keyraft_cluster::session::SessionKind;
-use keyraft_management::{
-    AdministrationExt as _,
-    users::{Disabling, InvitationInput, UserInput, UserPatch},
-};
+use keyraft_management::users::{Disabling, InvitationInput, UserInput, UserPatch};
 use keyraft_model::{EntityKind, JsonObject, User, credential_type, user::UserInvitation};
 use keyraft_realm::{federation, representation::end_date::NamedAccess};
 
@@ -83,13 +80,14 @@ async fn create(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let end_date = end_dates::chosen(&cx, &submission.body)?;
         let input = UserInput { end_date, ..parse_body(&representation(&submission.body))? };
-        let user = cx.core.admin().create_user(&cx.actor, &cx.realm, &input).await?;
+        let user = cx.admin.create_user(&input).await?;
         let created = format!("The user {} is created", user.username);
         if !submission.is_on(INVITE) {
             return Ok(cx.done(&user_path(&user), format!("{created}.")));
         }
         let invite = async {
-            let record = cx.core.user(&cx.realm, &user.id).await?.ok_or(Error::NotFound(EntityKind::User))?;
+            let record =
+                cx.gateway.user(&cx.realm, &user.id).await?.ok_or(Error::NotFound(EntityKind::User))?;
             invitation::send(&cx, &record, &InvitationInput::default()).await
         };
         let message = match invite.await {
@@ -171,13 +169,12 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
             patch.into_iter().chain(disables.then(|| offboarding::disable_call(user))).collect()
         });
     form.serve(&cx, page, async |submission| {
-        let admin = cx.core.admin();
         let (patch, disables) = split_disabling(user, submission.input()?);
         if let Some(patch) = patch {
-            admin.patch_user(&cx.actor, &cx.realm, &record, &patch).await?;
+            cx.admin.patch_user(&record, &patch).await?;
         }
         if disables {
-            admin.disable_user(&cx.actor, &cx.realm, &record, Disabling::by_administrator(true)).await?;
+            cx.admin.disable_user(&record, Disabling::by_administrator(true)).await?;
         }
         Ok(cx.saved())
     })
@@ -199,8 +196,8 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
     let user = &record.user;
     let name = &record.user.username;
     let kinds = [SessionKind::Online, SessionKind::Offline];
-    let sessions = cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &user.id, &kinds).await?.len();
-    let held = cx.core.list_credentials(&cx.actor, &cx.realm, &user.id).await?.len();
+    let sessions = cx.admin.list_user_sessions(&user.id, &kinds).await?.len();
+    let held = cx.admin.list_credentials(&user.id).await?.len();
     let mut form = Form::destructive(format!("Delete {name}"))
         .consequence(count(sessions, "session ends.", "sessions end."))
         .consequence(format!(
@@ -231,7 +228,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         if submission.is_on(AuthoredWorkflows::TAKE_OVER) {
             authored.take_over(&cx).await?;
         }
-        cx.core.admin().delete_user(&cx.actor, &cx.realm, user).await?;
+        cx.admin.delete_user(user).await?;
         Ok(cx.done("users", format!("The user {name} is deleted.")))
     })
     .await

@@ -1,9 +1,6 @@
 //! The emails with an action link that an administrator sends to a user.
 
-use keyraft_management::{
-    AdministrationExt as _,
-    emails::{LinkAction, LinkOptions},
-};
+use keyraft_management::emails::{LinkAction, LinkOptions};
 use keyraft_model::User;
 use keyraft_oidc::emails::EmailRequest;
 use keyraft_realm::federation;
@@ -117,11 +114,7 @@ async fn send(cx: Context, email: Email) -> Result<Reply, Error> {
             Email::ExecuteActions => LinkAction::Execute(actions),
         };
         let request = EmailRequest { realm: &cx.realm, origin: &cx.origin, headers: &cx.headers };
-        let sent = cx
-            .core
-            .admin()
-            .send_action_email(&cx.actor, &cx.realm, &record, action, &options, &request)
-            .await?;
+        let sent = cx.admin.send_action_email(&record, action, &options, &request).await?;
         sent.map_err(|error| {
             invalid("", format!("The email was not sent. Check the realm's email settings. {error}"))
         })?;

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use keyraft_core::UserRecord;
-use keyraft_management::{AdministrationExt as _, end_dates::ACCOUNT};
+use keyraft_management::end_dates::ACCOUNT;
 use keyraft_model::{DurationMs, EntityKind, UnixMs, User, user::UserGrant};
 use keyraft_realm::representation::end_date::{EndDateRepresentation, NamedAccess};
 
@@ -94,7 +94,7 @@ fn name(end: &EndDateRepresentation) -> String {
 pub(super) async fn section(cx: &Context, record: &UserRecord) -> Result<Option<Section>, Error> {
     let user = &record.user;
     let may_change = !is_caller(cx, user) && cx.actor.has_all_permissions_of_user(&cx.realm, record);
-    let ends = cx.core.admin().list_end_dates(&cx.actor, &cx.realm, record).await?;
+    let ends = cx.admin.list_end_dates(record).await?;
     let add = cx.link("End the account on a date…", &form_path(user.id.as_str(), ACCOUNT)).dialog();
     let add = add.only_if(may_change && user.enabled && user.end_date().is_none());
     if ends.is_empty() && !add.is_allowed() {
@@ -129,7 +129,7 @@ async fn subject(
     if let Some(role) =
         role.filter(|role| cx.has(Permission::ViewUsers) || cx.actor.may_view_role(&cx.realm, role))
     {
-        let clients = cx.core.client_ids(&cx.realm, Vec::from_iter(role.client.clone())).await?;
+        let clients = cx.gateway.client_ids(&cx.realm, Vec::from_iter(role.client.clone())).await?;
         let access = NamedAccess::Role(clients.values().next().map(String::as_str), &role.name);
         Ok((Some(UserGrant::Role(role.id.clone())), described(access)))
     } else if let Some(group) = super::groups::of_user(cx, record).find(|group| group.id.as_str() == id) {
@@ -168,7 +168,7 @@ async fn change(cx: Context) -> Result<Reply, Error> {
     let page = dialog(&cx, user, format!("Until when does {} have {}?", user.username, name(&described)));
     form.serve(&cx, page, async |submission| {
         let until = chosen(&cx, &submission.body)?.ok_or_else(|| invalid(UNTIL, "Fill in this field."))?;
-        cx.core.admin().set_end_date(&cx.actor, &cx.realm, &record, grant.as_ref(), Some(until)).await?;
+        cx.admin.set_end_date(&record, grant.as_ref(), Some(until)).await?;
         let message =
             format!("{} has {} until {}.", user.username, name(&described), cx.zone.at(until).minute());
         Ok(cx.done(&user_path(user), message))
@@ -184,7 +184,7 @@ async fn remove(cx: Context) -> Result<Reply, Error> {
         .consequence(format!("The user keeps {what} until an administrator takes it away."))
         .cancel(cx.link("Cancel", &user_path(user)));
     form.serve(&cx, dialog(&cx, user, format!("Let {} keep {what}?", user.username)), async |_| {
-        cx.core.admin().remove_end_date(&cx.actor, &cx.realm, &record, cx.parameter("id")).await?;
+        cx.admin.remove_end_date(&record, cx.parameter("id")).await?;
         Ok(cx.done(&user_path(user), format!("{} keeps {what}.", user.username)))
     })
     .await

@@ -1,19 +1,16 @@
 //! The CSV export of the list of users.
 
 use keyraft_core::auth::eligibility;
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     UnixMs, User,
     user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, LOCALE, USERNAME},
 };
 use keyraft_realm::user_profile::{self, ProfileEditor, ROOT};
+use keyraft_spreadsheet::VALUE_SEPARATOR;
 use keyraft_web::time::rfc3339;
 
 use super::list::{View, with_filters};
-use crate::{
-    admin::{csv, prelude::*, ui::number},
-    spreadsheet::VALUE_SEPARATOR,
-};
+use crate::admin::{csv, prelude::*, ui::number};
 
 const SKIP_FIELD: &str = "first";
 
@@ -66,7 +63,7 @@ async fn download(cx: &Context, view: &View, first: i64) -> Result<Reply, Error>
             break users.is_empty();
         }
         let ids: Vec<_> = users.iter().map(|user| user.id.clone()).collect();
-        let sign_ins = cx.core.admin().last_sign_ins(&cx.actor, &cx.realm, &ids).await?;
+        let sign_ins = cx.admin.last_sign_ins(&ids).await?;
         for user in &users {
             file += &csv::line(cells(cx, user, sign_ins.get(&user.id).copied()).iter().map(String::as_str));
             next += 1;

@@ -1,6 +1,6 @@
 //! The links between a user and their accounts at identity providers.
 
-use keyraft_management::{AdministrationExt as _, federated_identities, identity_providers};
+use keyraft_management::{federated_identities, identity_providers};
 use keyraft_model::{EntityKind, FederatedIdentity, User};
 
 use super::{frame, question};
@@ -94,10 +94,7 @@ async fn link(cx: Context) -> Result<Reply, Error> {
                 return Err(invalid(key, format!("Use at most {MAX_LENGTH} characters.")));
             }
         }
-        cx.core
-            .admin()
-            .add_federated_identity(&cx.actor, &cx.realm, &record, alias, &submission.input()?)
-            .await?;
+        cx.admin.add_federated_identity(&record, alias, &submission.input()?).await?;
         Ok(cx.done(&list_path(user), format!("The account at {alias} is linked.")))
     })
     .await
@@ -115,7 +112,7 @@ async fn unlink(cx: Context) -> Result<Reply, Error> {
         .consequence("Only the link is deleted. Both accounts remain.")
         .cancel(cx.link("Keep it", &list_path(user)));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().remove_federated_identity(&cx.actor, &cx.realm, &record, alias).await?;
+        cx.admin.remove_federated_identity(&record, alias).await?;
         Ok(cx.done(&list_path(user), format!("The account at {alias} is unlinked.")))
     })
     .await

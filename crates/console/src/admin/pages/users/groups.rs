@@ -4,7 +4,6 @@ use keyraft_core::{
     UserRecord,
     identity::{actor::AdminResource, memberships::may_join},
 };
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{EntityKind, Group, GroupId, User, text, user::UserGrant};
 use keyraft_realm::representation::end_date::NamedAccess;
 
@@ -142,9 +141,9 @@ async fn join(cx: Context) -> Result<Reply, Error> {
         for group in &groups {
             if until.is_some() {
                 let grant = UserGrant::Group(group.id.clone());
-                cx.core.admin().set_end_date(&cx.actor, &cx.realm, &record, Some(&grant), until).await?;
+                cx.admin.set_end_date(&record, Some(&grant), until).await?;
             } else {
-                cx.core.admin().join_group(&cx.actor, &cx.realm, &record, group).await?;
+                cx.admin.join_group(&record, group).await?;
             }
         }
         Ok(cx.done(
@@ -168,7 +167,7 @@ async fn leave(cx: Context) -> Result<Reply, Error> {
         .consequence(format!("The user no longer inherits {roles} through this group."))
         .cancel(cx.link("Cancel", &list_path(user)));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().leave_group(&cx.actor, &cx.realm, &record, group).await?;
+        cx.admin.leave_group(&record, group).await?;
         Ok(cx.done(&list_path(user), format!("{} left {name}.", user.username)))
     })
     .await

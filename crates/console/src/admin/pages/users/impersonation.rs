@@ -87,7 +87,7 @@ async fn impersonate(cx: Context) -> Result<Reply, Error> {
             current_sid,
             is_impersonated: cx.session.is_impersonated,
         };
-        impersonation::sign_in(&cx.oidc, &cx.realm, &record, by, &cx.origin, &mut cookies).await?;
+        impersonation::sign_in(cx.gateway.oidc(), &cx.realm, &record, by, &cx.origin, &mut cookies).await?;
         let account = format!("{}/account/", cx.origin.issuer(&cx.realm.settings));
         let response = if site == Site::SameOrigin {
             redirect(StatusCode::SEE_OTHER, &account)

@@ -1,20 +1,15 @@
 //! The import of users from a file: the upload, and the mapping of its columns, which starts a dry run.
 
 use keyraft_core::runtime::slots::{Slot, Slots};
-use keyraft_management::{
-    AdministrationExt as _,
-    user_jobs::{ExistingUserPolicy, JobAction, JobInput, JobSubjects, Upload},
+use keyraft_management::user_jobs::{ExistingUserPolicy, JobAction, JobInput, JobSubjects, Upload};
+use keyraft_spreadsheet::{
+    ColumnTarget, FirebaseHashing, Grants, MAX_BYTES, MAX_ROWS, Sheet, SheetFormat, SheetMapping, Suggestion,
+    Unreadable, excerpt, report,
 };
 use keyraft_web::body::{BodyLimit, reserve};
 
 use super::{invitation, jobs};
-use crate::{
-    admin::{error::refused_body, prelude::*, ui::number},
-    spreadsheet::{
-        self, ColumnTarget, FirebaseHashing, Grants, MAX_BYTES, MAX_ROWS, Sheet, SheetFormat, SheetMapping,
-        Suggestion, Unreadable, excerpt, report,
-    },
-};
+use crate::admin::{error::refused_body, prelude::*, ui::number};
 
 const TITLE: &str = "Import users";
 const FILE_FIELD: &str = "file";
@@ -84,7 +79,7 @@ async fn upload(cx: Context) -> Result<Reply, Error> {
         let bytes = file.to_vec();
         let bytes = blocking(&slot, move || Sheet::read(&bytes, &format).map(|_| bytes)).await?;
         let upload = Upload { name: submission.file_name(FILE_FIELD).to_owned(), bytes };
-        let id = cx.core.admin().save_user_upload(&cx.actor, &cx.realm, &upload).await?;
+        let id = cx.admin.save_user_upload(&upload).await?;
         let query = FORMAT_FIELDS.map(|key| path!("{}={}", key, submission.text(key))).join("&");
         Ok(cx.done(&(path!("users/import/{}?", id) + &query), ""))
     })
@@ -111,10 +106,10 @@ async fn blocking<T: Send + 'static>(
 async fn map(cx: Context) -> Result<Reply, Error> {
     let id = cx.parameter("upload-id");
     let slot = READERS.acquire().await?;
-    let Upload { name, bytes } = cx.core.admin().user_upload(&cx.actor, &cx.realm, id).await?;
+    let Upload { name, bytes } = cx.admin.user_upload(id).await?;
     reserve(Sheet::memory_to_read(&bytes)).await.map_err(refused_body)?;
     let format = format(|key| cx.query.get(key).unwrap_or_default())?;
-    let now = cx.core.now().await?;
+    let now = cx.gateway.now().await?;
     let realm = cx.realm.clone();
     let read = move || {
         let sheet = Sheet::read(&bytes, &format)?;
@@ -149,7 +144,7 @@ async fn map(cx: Context) -> Result<Reply, Error> {
         })
         .cancel(cx.link("Choose another file", "users/import"));
     form.serve(&cx, page, async |submission| {
-        let target = |column: &spreadsheet::Column| {
+        let target = |column: &keyraft_spreadsheet::Column| {
             let key = column_key(column);
             ColumnTarget::from_key(submission.text(&key), cx.realm.profile())
                 .ok_or_else(|| invalid(&key, "Choose a field."))
@@ -179,7 +174,7 @@ async fn map(cx: Context) -> Result<Reply, Error> {
     .await
 }
 
-fn column_key(column: &spreadsheet::Column) -> String {
+fn column_key(column: &keyraft_spreadsheet::Column) -> String {
     format!("column{}", column.letters())
 }
 
@@ -214,7 +209,7 @@ fn column_fields(
 ) -> Vec<Field> {
     let profile = cx.realm.profile();
     let rows = sheet.rows().take(PREVIEW_ROWS).collect::<Vec<_>>();
-    let field = |(index, (column, suggestion)): (usize, (&spreadsheet::Column, &Suggestion))| {
+    let field = |(index, (column, suggestion)): (usize, (&keyraft_spreadsheet::Column, &Suggestion))| {
         let heading = column.heading.as_str();
         let target = suggestion.target();
         let is_undecided = *suggestion == Suggestion::Status;

@@ -1,12 +1,12 @@
 //! Invites a user, and has the parts of the other forms that send invitations.
 
 use keyraft_core::{UserRecord, auth::action_tokens::awaits_first_sign_in};
-use keyraft_management::{AdministrationExt as _, user_jobs::Invitation, users::InvitationInput};
+use keyraft_management::{user_jobs::Invitation, users::InvitationInput};
 use keyraft_model::{User, setting::smtp_config, user::UserInvitation};
 use keyraft_oidc::emails::EmailRequest;
 
 use super::{question, user_path};
-use crate::{admin::prelude::*, spreadsheet};
+use crate::admin::prelude::*;
 
 const LIFESPAN_FIELD: &str = "lifespan";
 
@@ -29,7 +29,7 @@ pub(super) fn lifespan_field() -> Field {
 
 /// The invitation that a form with [`lifespan_field`] describes.
 pub(super) fn of(body: &Value) -> Invitation {
-    spreadsheet::invitation(body[LIFESPAN_FIELD].as_i64())
+    keyraft_spreadsheet::invitation(body[LIFESPAN_FIELD].as_i64())
 }
 
 pub(super) fn has_mail_server(cx: &Context) -> bool {
@@ -80,7 +80,7 @@ pub(super) fn notice(cx: &Context, user: &User) -> Option<Paragraph> {
 /// Sends an invitation. A failed delivery is an error of the form.
 pub(super) async fn send(cx: &Context, record: &UserRecord, input: &InvitationInput) -> Result<(), Error> {
     let request = EmailRequest { realm: &cx.realm, origin: &cx.origin, headers: &cx.headers };
-    let sent = cx.core.admin().invite_new_user(&cx.actor, &cx.realm, record, input, &request).await?;
+    let sent = cx.admin.invite_new_user(record, input, &request).await?;
     sent.map_err(|error| {
         invalid("", format!("The email was not sent. Check the realm's email settings. {error}"))
     })
@@ -114,7 +114,7 @@ async fn revoke(cx: Context) -> Result<Reply, Error> {
     let page =
         question(&cx, user, "Revoke invitation", format!("Revoke the invitation of {}?", user.username));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().revoke_user_invitation(&cx.actor, &cx.realm, &record).await?;
+        cx.admin.revoke_user_invitation(&record).await?;
         Ok(cx.done(&user_path(user), "The invitation is revoked."))
     })
     .await

@@ -3,16 +3,13 @@
 use std::time::Duration;
 
 use askama::Template;
-use keyraft_management::{
-    AdministrationExt as _,
-    user_jobs::{JobAction, JobInput, JobState, RowOutcome, RowResult, Submitter, UserJob},
+use keyraft_management::user_jobs::{
+    JobAction, JobInput, JobState, RowOutcome, RowResult, Submitter, UserJob,
 };
+use keyraft_spreadsheet::report;
 
 use super::bulk::Action;
-use crate::{
-    admin::{prelude::*, ui::number},
-    spreadsheet::report,
-};
+use crate::admin::{prelude::*, ui::number};
 
 /// The admin API operation that starts a job.
 pub(super) const START: &str = "POST user-jobs";
@@ -54,7 +51,7 @@ pub(super) fn routes() -> Vec<Route> {
 
 /// Starts a job, and returns the path of its page.
 pub(super) async fn start(cx: &Context, input: JobInput) -> Result<String, Error> {
-    let job = cx.core.admin().start_user_job(&cx.actor, &cx.realm, submitter(cx), input).await?;
+    let job = cx.admin.start_user_job(submitter(cx), input).await?;
     wait_for(cx, &job).await;
     Ok(job_path(&job))
 }
@@ -69,7 +66,7 @@ pub(in crate::admin) fn submitter(cx: &Context) -> Submitter<'_> {
 
 async fn wait_for(cx: &Context, job: &UserJob) {
     // The job is stored, so an error must not make the administrator start it again.
-    if let Err(error) = cx.core.admin().await_user_job(&cx.actor, &cx.realm, &job.id, WAIT).await {
+    if let Err(error) = cx.admin.await_user_job(&job.id, WAIT).await {
         tracing::debug!(%error, job = job.id, "failed to wait for a user job");
     }
 }
@@ -79,7 +76,7 @@ fn job_path(job: &UserJob) -> String {
 }
 
 async fn job(cx: &Context) -> Result<UserJob, Error> {
-    cx.core.admin().user_job(&cx.actor, &cx.realm, cx.parameter("job-id")).await
+    cx.admin.user_job(cx.parameter("job-id")).await
 }
 
 /// The verb and its object, such as "Import 200 users".
@@ -113,7 +110,7 @@ fn state(job: &UserJob) -> Text {
 
 async fn list(cx: Context) -> Result<Page, Error> {
     let paging = Paging::of(&cx);
-    let jobs = cx.core.admin().list_user_jobs(&cx.actor, &cx.realm, paging.offset(), Paging::LIMIT).await?;
+    let jobs = cx.admin.list_user_jobs(paging.offset(), Paging::LIMIT).await?;
     let (jobs, pager) = paging.queried(&cx, jobs);
     let row = |job: &UserJob| {
         Row::new(Text::from(cx.link(title(job), &job_path(job))) + Text::meta(&job.label))
@@ -217,13 +214,8 @@ async fn with_results(cx: &Context, job: &UserJob, page: Page) -> Result<Page, E
         (job.counts.failed > 0 && i64::from(job.total) >= Paging::LIMIT).then_some(RowOutcome::Failed);
     let shown = cx.query.filled(OUTCOME).map_or(initial, RowOutcome::from_name);
     let paging = Paging::of(cx);
-    let (rows, pager) = paging.queried(
-        cx,
-        cx.core
-            .admin()
-            .user_job_rows(&cx.actor, &cx.realm, &job.id, shown, paging.offset(), Paging::LIMIT)
-            .await?,
-    );
+    let (rows, pager) =
+        paging.queried(cx, cx.admin.user_job_rows(&job.id, shown, paging.offset(), Paging::LIMIT).await?);
     let tab = |outcome: Option<RowOutcome>, rows: u32| {
         let (name, value) =
             outcome.map_or(("All", "all"), |own| (report::outcome_name(job, own), own.as_str()));
@@ -259,16 +251,8 @@ async fn errors(cx: Context) -> Result<Reply, Error> {
     let mut rows = Vec::new();
     for first in (0..job.counts.failed).step_by(report::BATCH.into()) {
         rows.extend(
-            cx.core
-                .admin()
-                .user_job_rows(
-                    &cx.actor,
-                    &cx.realm,
-                    &job.id,
-                    Some(RowOutcome::Failed),
-                    first.into(),
-                    report::BATCH.into(),
-                )
+            cx.admin
+                .user_job_rows(&job.id, Some(RowOutcome::Failed), first.into(), report::BATCH.into())
                 .await?,
         );
     }
@@ -283,9 +267,9 @@ async fn run(cx: Context) -> Result<Reply, Error> {
         .consequence("Every row is checked again. If one fails, the others are still changed.")
         .cancel(cx.link("Cancel", &job_path(&job)));
     form.serve(&cx, head(&cx, &job, format!("{phrase}?")), async |_| {
-        cx.core.admin().run_user_job(&cx.actor, &cx.realm, submitter(&cx), &job.id).await?;
+        cx.admin.run_user_job(submitter(&cx), &job.id).await?;
         if let Some(upload) = cx.query.filled(UPLOAD)
-            && let Err(error) = cx.core.admin().delete_user_upload(&cx.actor, &cx.realm, upload).await
+            && let Err(error) = cx.admin.delete_user_upload(upload).await
         {
             tracing::debug!(%error, upload, "failed to delete an uploaded file; it will expire");
         }
@@ -301,7 +285,7 @@ async fn cancel(cx: Context) -> Result<Reply, Error> {
         .consequence("The changes made so far stay. The remaining users are left alone.")
         .cancel(cx.link("Back to the job", &job_path(&job)));
     form.serve(&cx, head(&cx, &job, "Cancel this job?"), async |_| {
-        cx.core.admin().cancel_user_job(&cx.actor, &cx.realm, &job.id).await?;
+        cx.admin.cancel_user_job(&job.id).await?;
         Ok(cx.done(&job_path(&job), ""))
     })
     .await

@@ -3,7 +3,6 @@
 //! The unfiltered list reads one page of an index and a stored counter. Matches of a filter are never counted.
 
 use keyraft_management::{
-    AdministrationExt as _,
     login_failures::MAX_LOCKED_OUT,
     users::{
         UserQuery,
@@ -53,12 +52,12 @@ impl View {
         }
         let by_id = match cx.search() {
             Some(text) => {
-                cx.core.user(&cx.realm, &UserId::from(text)).await?.filter(|record| cx.may_view(record))
+                cx.gateway.user(&cx.realm, &UserId::from(text)).await?.filter(|record| cx.may_view(record))
             }
             None => None,
         };
         let locked_out = match filter("state") {
-            LOCKED_OUT => Some(cx.core.admin().locked_out(&cx.actor, &cx.realm).await?),
+            LOCKED_OUT => Some(cx.admin.locked_out().await?),
             _ => None,
         };
         let is_truncated = locked_out.as_ref().is_some_and(|found| found.is_truncated);
@@ -90,7 +89,7 @@ impl View {
 
     /// Returns at most `max` users from the offset `first`, by username.
     pub(super) async fn users(&self, cx: &Context, first: i64, max: i64) -> Result<Vec<User>, Error> {
-        cx.core.admin().list_users(&cx.actor, &cx.realm, &self.query, first, Some(max)).await
+        cx.admin.list_users(&self.query, first, Some(max)).await
     }
 
     pub(super) fn is_filtered(&self) -> bool {
@@ -136,7 +135,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     }
     let view = View::of(&cx).await?;
     let paging = Paging::of(&cx);
-    let total = cx.core.admin().count_users(&cx.actor, &cx.realm, &UserQuery::default()).await?;
+    let total = cx.admin.count_users(&UserQuery::default()).await?;
     let whose = if cx.has(Permission::ViewUsers) { "This realm has" } else { "You may view" };
     let page = Page::new("Users", format!("{whose} {}.", count(total, "user", "users")));
     let page = page.action(management::tab(&cx, "users").button());
@@ -182,8 +181,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
 
 async fn table(cx: &Context, users: &[User]) -> Result<Table, Error> {
     let ids: Vec<_> = users.iter().map(|user| user.id.clone()).collect();
-    let statuses = cx.core.admin().brute_force_statuses(&cx.actor, &cx.realm, &ids).await?;
-    let sign_ins = cx.core.admin().last_sign_ins(&cx.actor, &cx.realm, &ids).await?;
+    let statuses = cx.admin.brute_force_statuses(&ids).await?;
+    let sign_ins = cx.admin.last_sign_ins(&ids).await?;
     let is_visible = |name: &str| cx.realm.profile().may_view(name, ProfileEditor::Admin);
     let rows = users.iter().zip(&statuses).map(|(user, status)| {
         let names = [(FIRST_NAME, &user.first_name), (LAST_NAME, &user.last_name)];

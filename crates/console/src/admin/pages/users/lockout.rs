@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use keyraft_management::{AdministrationExt as _, login_failures::BruteForceStatus};
+use keyraft_management::login_failures::BruteForceStatus;
 use keyraft_model::{UnixMs, User};
 
 use super::{question, user_path};
@@ -48,7 +48,7 @@ impl fmt::Display for Lockout {
 
 /// The user's failed sign-ins; `None` if there are none.
 pub(super) async fn failures(cx: &Context, user: &User) -> Result<Option<Section>, Error> {
-    let failures = cx.core.admin().brute_force_status(&cx.actor, &cx.realm, &user.id).await?.failures;
+    let failures = cx.admin.brute_force_status(&user.id).await?.failures;
     if failures.last_failure == UnixMs(0) {
         return Ok(None);
     }
@@ -73,7 +73,7 @@ async fn unlock(cx: Context) -> Result<Reply, Error> {
         .api_calls(|_| vec![api_call(user)])
         .cancel(cx.link("Cancel", &user_path(user)));
     form.serve(&cx, question(&cx, user, "Unlock", format!("Unlock {}?", user.username)), async |_| {
-        cx.core.admin().clear_login_failures(&cx.actor, &cx.realm, Some(&user.id)).await?;
+        cx.admin.clear_login_failures(Some(&user.id)).await?;
         let rest = if user.enabled { "" } else { " The user is still disabled." };
         Ok(cx.done(&user_path(user), format!("{} is unlocked.{rest}", user.username)))
     })
@@ -97,7 +97,7 @@ async fn unlock_all(cx: Context) -> Result<Reply, Error> {
         .consequence(STAYS_DISABLED)
         .cancel(cx.link("Cancel", "users"));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().clear_login_failures(&cx.actor, &cx.realm, None).await?;
+        cx.admin.clear_login_failures(None).await?;
         Ok(cx.done("users", done))
     })
     .await

@@ -1,7 +1,6 @@
 //! Disables a user, and shows the administrators whom a SCIM client could not deactivate.
 
 use keyraft_management::{
-    AdministrationExt as _,
     user_jobs::JobAction,
     users::{Disabling, UserPatch},
 };
@@ -57,7 +56,7 @@ pub(in crate::admin::pages) async fn findings(cx: &Context) -> Result<Vec<Findin
     if !cx.actor.has(Permission::ViewUsers) {
         return Ok(Vec::new());
     }
-    let leavers = cx.core.admin().list_refused_offboardings(&cx.actor, &cx.realm, MAX_NAMED).await?;
+    let leavers = cx.admin.list_refused_offboardings(MAX_NAMED).await?;
     let finding = |user: &User| {
         Finding::new(
             format!("A SCIM client could not deactivate the administrator {}.", user.username),
@@ -87,10 +86,7 @@ async fn disable(cx: Context) -> Result<Reply, Error> {
         form = form.consequence(Text::strong("This is your own account. You lose access to this console."));
     }
     form.serve(&cx, question(&cx, user, "Disable", format!("Disable {}?", user.username)), async |_| {
-        cx.core
-            .admin()
-            .disable_user(&cx.actor, &cx.realm, &record, Disabling::by_administrator(true))
-            .await?;
+        cx.admin.disable_user(&record, Disabling::by_administrator(true)).await?;
         Ok(cx.done(&user_path(user), format!("{} is disabled and signed out.", user.username)))
     })
     .await
@@ -106,7 +102,7 @@ async fn keep(cx: Context) -> Result<Reply, Error> {
         .api_calls(|_| vec![ApiCall::new("PATCH", user_path(user)).json(&json!(patch.0))])
         .cancel(cx.link("Cancel", &user_path(user)));
     form.serve(&cx, question(&cx, user, "Keep", format!("Keep {} enabled?", user.username)), async |_| {
-        cx.core.admin().patch_user(&cx.actor, &cx.realm, &record, &patch).await?;
+        cx.admin.patch_user(&record, &patch).await?;
         Ok(cx.done(&user_path(user), "The warning is removed."))
     })
     .await

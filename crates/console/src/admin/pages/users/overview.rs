@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 
 use keyraft_cluster::session::SessionKind;
 use keyraft_core::UserRecord;
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Credential, UnixMs, User, credential_type};
 use keyraft_web::device;
 
@@ -33,7 +32,7 @@ pub(super) async fn add_to(cx: &Context, page: Page, record: &UserRecord) -> Res
 }
 
 async fn sign_in(cx: &Context, user: &User) -> Result<Section, Error> {
-    let held = cx.core.list_credentials(&cx.actor, &cx.realm, &user.id).await?;
+    let held = cx.admin.list_credentials(&user.id).await?;
     let password = match held.iter().find(|credential| credential.kind == credential_type::PASSWORD) {
         None => Text::from("None"),
         Some(password) if credentials::is_federated(password) => "Checked by the directory".into(),
@@ -42,7 +41,7 @@ async fn sign_in(cx: &Context, user: &User) -> Result<Section, Error> {
         }
         Some(_) => "Set".into(),
     };
-    let status = cx.core.admin().brute_force_status(&cx.actor, &cx.realm, &user.id).await?;
+    let status = cx.admin.brute_force_status(&user.id).await?;
     let lockout = match Lockout::of(cx, &status) {
         Some(lockout) => Text::state(State::Care, format!("Locked out {lockout}")),
         None if cx.realm.brute_force_protected => "Not locked out".into(),
@@ -74,7 +73,7 @@ fn second_factors(held: &[Credential]) -> String {
 
 async fn sessions(cx: &Context, user: &User) -> Result<Section, Error> {
     let kinds = [SessionKind::Online, SessionKind::Offline];
-    let mut all = cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &user.id, &kinds).await?;
+    let mut all = cx.admin.list_user_sessions(&user.id, &kinds).await?;
     let link = cx.link(count(all.len(), "session", "sessions"), &format!("{}/sessions", user_path(user)));
     let section = Section::new("Sessions").action(link);
     if all.is_empty() {

@@ -1,6 +1,5 @@
 //! The deleted users whom no legacy user store may create again.
 
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{EntityKind, user::RemovedUser};
 
 use crate::admin::prelude::*;
@@ -22,11 +21,7 @@ pub(super) fn routes() -> Vec<Route> {
 
 async fn list(cx: Context) -> Result<Page, Error> {
     let paging = Paging::of(&cx);
-    let found = cx
-        .core
-        .admin()
-        .list_removed_users(&cx.actor, &cx.realm, cx.search(), paging.offset(), Paging::LIMIT)
-        .await?;
+    let found = cx.admin.list_removed_users(cx.search(), paging.offset(), Paging::LIMIT).await?;
     let (found, pager) = paging.queried(&cx, found);
     let row = |user: &RemovedUser| {
         let forget = cx.link("Forget…", &format!("{PATH}/{}/forget", path!("{}", user.id)));
@@ -44,7 +39,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
 
 async fn forget(cx: Context) -> Result<Reply, Error> {
     let id = cx.parameter("id");
-    let found = cx.core.admin().list_removed_users(&cx.actor, &cx.realm, Some(id), 0, i64::MAX).await?;
+    let found = cx.admin.list_removed_users(Some(id), 0, i64::MAX).await?;
     let user = found.iter().find(|user| user.id.as_str() == id).ok_or(Error::NotFound(EntityKind::User))?;
     let name = &user.username;
     let page = Page::new("Forget", format!("Forget that {name} was deleted?"))
@@ -54,7 +49,7 @@ async fn forget(cx: Context) -> Result<Reply, Error> {
         .consequence("If a legacy user store still has the account, its old password signs in again.")
         .cancel(cx.link("Cancel", PATH));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().forget_removed_user(&cx.actor, &cx.realm, &user.id).await?;
+        cx.admin.forget_removed_user(&user.id).await?;
         Ok(cx.done(PATH, format!("{name} can move here again.")))
     })
     .await

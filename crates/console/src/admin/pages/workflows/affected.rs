@@ -1,7 +1,6 @@
 //! The users or clients that a workflow can start for, before and after it is saved.
 
 use keyraft_management::{
-    AdministrationExt as _,
     workflow_runs::WorkflowPreview,
     workflows::{Definition, WorkflowDraft},
 };
@@ -23,7 +22,7 @@ pub(super) fn with_preview<'a>(cx: &'a Context, form: Form<'a>) -> Form<'a> {
 
 async fn examine(cx: &Context, definition: &Definition) -> Result<(Workflow, WorkflowPreview), Error> {
     let workflow = WorkflowDraft::new(&cx.realm, &cx.parameter("id").into(), definition)?.workflow;
-    let preview = cx.core.admin().preview_workflow(&cx.actor, &cx.realm, &workflow).await?;
+    let preview = cx.admin.preview_workflow(&workflow).await?;
     Ok((workflow, preview))
 }
 
@@ -77,7 +76,7 @@ fn summary(definition: &Definition, workflow: &Workflow, preview: &WorkflowPrevi
 pub(super) async fn show(cx: Context) -> Result<Page, Error> {
     let stored = Stored::in_path(&cx).await?;
     let workflow = stored.valid(&cx)?;
-    let preview = cx.core.admin().preview_workflow(&cx.actor, &cx.realm, workflow).await?;
+    let preview = cx.admin.preview_workflow(workflow).await?;
     let rows = preview.first.iter().map(|one| {
         let name = Text::from(resource_link(&cx, workflow, &one.id, &one.name));
         Row::new(name + one.is_administrator.then(|| Text::meta("Administrator")))

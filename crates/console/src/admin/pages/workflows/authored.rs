@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use keyraft_core::RealmView;
 use keyraft_management::{
-    AdministrationExt as _,
     user_jobs::Submitter,
     workflows::{self, Definition},
 };
@@ -20,7 +19,7 @@ impl AuthoredWorkflows {
     pub(in crate::admin) const TAKE_OVER: &str = "takeOverWorkflows";
 
     pub(in crate::admin) async fn of(cx: &Context, user: &User) -> Result<Self, Error> {
-        Ok(Self(Box::pin(cx.core.admin().workflows_of_author(&cx.actor, &cx.realm, &user.id)).await?))
+        Ok(Self(cx.admin.workflows_of_author(&user.id).await?))
     }
 
     /// Names them in a form, and makes the offer unless the administrator deletes their own account.
@@ -41,11 +40,11 @@ impl AuthoredWorkflows {
     /// Makes the administrator their author.
     pub(in crate::admin) async fn take_over(&self, cx: &Context) -> Result<(), Error> {
         for (realm, id) in &self.0 {
-            let actor = cx.actor_in(realm).await?;
+            let admin = cx.admin_in(realm).await?;
             let author =
                 Submitter { principal: cx.principal(), base_url: cx.origin.realm_base(&realm.settings) };
             let definition = Definition::of(workflows::find(&realm.components, id)?, &realm.components);
-            cx.core.admin().update_workflow(&actor, realm, author, id, &definition).await?;
+            admin.update_workflow(author, id, &definition).await?;
         }
         Ok(())
     }

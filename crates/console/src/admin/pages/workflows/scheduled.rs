@@ -1,6 +1,6 @@
 //! The scheduled steps of a workflow or a user, and the forms that start, cancel and move them.
 
-use keyraft_management::{AdministrationExt as _, workflow_runs::WorkflowRun};
+use keyraft_management::workflow_runs::WorkflowRun;
 use keyraft_model::{
     ComponentId, EntityKind, User,
     workflow::{ResourceKind, Workflow, WorkflowStep, key},
@@ -38,7 +38,7 @@ fn step_name(workflow: &Workflow, id: &ComponentId) -> Option<String> {
 /// Counts a workflow's scheduled steps, and those of them that have failed.
 pub(super) async fn totals(cx: &Context, stored: &Stored) -> Result<(i64, i64), Error> {
     let Some(workflow) = cx.realm.workflow(&stored.id) else { return Ok((0, 0)) };
-    let counts = cx.core.admin().count_workflow_runs(&cx.actor, &cx.realm, workflow).await?;
+    let counts = cx.admin.count_workflow_runs(workflow).await?;
     Ok((counts.iter().map(|step| step.waiting).sum(), counts.iter().map(|step| step.failing).sum()))
 }
 
@@ -70,11 +70,9 @@ pub(super) async fn of_workflow(cx: Context) -> Result<Page, Error> {
         .with("Condition", stored.definition.condition.as_ref().map(Text::code));
     let page = stored.frame(&cx).with(facts);
     let Some(workflow) = cx.realm.workflow(&stored.id) else { return Ok(page) };
-    let admin = cx.core.admin();
     let paging = Paging::of(&cx);
-    let counts = admin.count_workflow_runs(&cx.actor, &cx.realm, workflow).await?;
-    let runs =
-        admin.list_workflow_runs(&cx.actor, &cx.realm, workflow, paging.offset(), Paging::LIMIT).await?;
+    let counts = cx.admin.count_workflow_runs(workflow).await?;
+    let runs = cx.admin.list_workflow_runs(workflow, paging.offset(), Paging::LIMIT).await?;
 
     let steps = workflow.steps.iter().map(|step| {
         let waiting = counts.iter().find(|of| of.step == step.id).map_or(0, |of| of.waiting);
@@ -100,7 +98,7 @@ pub(in crate::admin) async fn of_user(cx: &Context, user: &User) -> Result<Optio
     if cx.realm.workflows.is_empty() || !super::are_shown(cx) {
         return Ok(None);
     }
-    let runs = cx.core.admin().workflow_runs_of(&cx.actor, &cx.realm, user.id.as_str()).await?;
+    let runs = cx.admin.workflow_runs_of(user.id.as_str()).await?;
     let rows = runs.iter().filter_map(|run| {
         let workflow = cx.realm.workflow(&run.workflow)?;
         Some(row(cx, cx.link(&workflow.name, &path!("workflows/{}", workflow.id)), workflow, run))
@@ -116,10 +114,10 @@ fn api_call(workflow: &Workflow, verb: &str, resource: &str) -> Vec<ApiCall> {
 async fn id_of(cx: &Context, workflow: &Workflow, name: &str) -> Result<String, Error> {
     let id = match workflow.supports {
         ResourceKind::Users => {
-            cx.core.find_user(&cx.realm, name).await?.map(|found| found.user.id.to_string())
+            cx.gateway.find_user(&cx.realm, name).await?.map(|found| found.user.id.to_string())
         }
         ResourceKind::Clients => {
-            cx.core.client(&cx.realm, name).await?.map(|found| found.client.id.to_string())
+            cx.gateway.client(&cx.realm, name).await?.map(|found| found.client.id.to_string())
         }
     };
     id.ok_or_else(|| invalid("name", format!("There is no such {}.", nouns(workflow).0)))
@@ -141,12 +139,7 @@ pub(super) async fn start(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let name = submission.text("name");
         let id = id_of(&cx, workflow, name).await?;
-        if !cx
-            .core
-            .admin()
-            .activate_workflow(&cx.actor, &cx.realm, workflow, workflow.supports, &id, None)
-            .await?
-        {
+        if !cx.admin.activate_workflow(workflow, workflow.supports, &id, None).await? {
             return Err(invalid(
                 "name",
                 "The workflow is disabled, is in progress already, or its condition is not met.",
@@ -163,10 +156,10 @@ pub(super) async fn cancel(cx: Context) -> Result<Reply, Error> {
     let id = cx.parameter("resourceId");
     let name = match workflow.supports {
         ResourceKind::Users => {
-            cx.core.user(&cx.realm, &id.into()).await?.map(|found| found.user.username.clone())
+            cx.gateway.user(&cx.realm, &id.into()).await?.map(|found| found.user.username.clone())
         }
         ResourceKind::Clients => {
-            cx.core.client_by_id(&cx.realm, &id.into()).await?.map(|found| found.client.client_id.clone())
+            cx.gateway.client_by_id(&cx.realm, &id.into()).await?.map(|found| found.client.client_id.clone())
         }
     };
     let name = name.ok_or(Error::NotFound(EntityKind::Page))?;
@@ -176,7 +169,7 @@ pub(super) async fn cancel(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Keep them", &stored.path()));
     let page = stored.below(&cx, "Cancel steps", &format!("Cancel the remaining steps for {name}?"));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().deactivate_workflow(&cx.actor, &cx.realm, workflow, workflow.supports, id).await?;
+        cx.admin.deactivate_workflow(workflow, workflow.supports, id).await?;
         Ok(cx.done(&stored.path(), format!("The steps for {name} are cancelled.")))
     })
     .await
@@ -203,10 +196,7 @@ pub(super) async fn migrate(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", &stored.path()));
     let lede = format!("Move all {} that wait for step {name}.", nouns(workflow).1);
     form.serve(&cx, stored.below(&cx, "Move scheduled steps", &lede), async |submission| {
-        cx.core
-            .admin()
-            .migrate_workflow_runs(&cx.actor, &cx.realm, &from, &submission.text("to").into())
-            .await?;
+        cx.admin.migrate_workflow_runs(&from, &submission.text("to").into()).await?;
         Ok(cx.done(&stored.path(), "The scheduled steps are moved."))
     })
     .await

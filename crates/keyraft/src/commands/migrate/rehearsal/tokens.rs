@@ -6,12 +6,12 @@ use anyhow::Context as _;
 use keyraft_core::{ClientView, Error, RealmView, UserRecord, services::external_mappers::MapperFailure};
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::Client;
-use keyraft_oidc::{Oidc, example::ExampleRequest};
+use keyraft_oidc::example::ExampleRequest;
 use keyraft_realm::settings::mappers::is_hook;
 use keyraft_saml::rehearsal::Rehearsed;
 use keyraft_transfer::import::few;
 
-use super::{Findings, Loaded, TIME_LIMIT, cause};
+use super::{Findings, Loaded, Stage, TIME_LIMIT, cause};
 
 const REMEDY: &str = "Correct that mapper, key or algorithm in the client or its client scopes.";
 const SCRIPT_REMEDY: &str =
@@ -38,7 +38,7 @@ struct Outcomes(BTreeMap<Outcome, Vec<String>>);
 /// # Errors
 /// Fails only if the temporary database does.
 pub(super) async fn rehearse(
-    oidc: &Oidc,
+    server: &Stage,
     loaded: &Loaded<'_>,
     findings: &mut Findings,
 ) -> anyhow::Result<()> {
@@ -51,13 +51,13 @@ pub(super) async fn rehearse(
             Outcome::Untried(format!("the rehearsal stops after {} seconds", TIME_LIMIT.as_secs()))
         } else {
             // The previous client may have had a key generated.
-            realm = oidc.core.realm(&realm.name).await?.context("the rehearsal has lost the realm")?;
-            let view = oidc
+            realm = server.core.realm(&realm.name).await?.context("the rehearsal has lost the realm")?;
+            let view = server
                 .core
                 .client_by_id(&realm, &client.id)
                 .await?
                 .context("the rehearsal has lost a client")?;
-            try_client(oidc, loaded, &realm, &view).await
+            try_client(server, loaded, &realm, &view).await
         };
         outcomes.0.entry(outcome).or_default().push(client.client_id.clone());
         loaded.progress.advance(1);
@@ -78,7 +78,7 @@ fn gets_tokens(client: &Client) -> bool {
 }
 
 async fn try_client(
-    oidc: &Oidc,
+    server: &Stage,
     loaded: &Loaded<'_>,
     realm: &Arc<RealmView>,
     view: &Arc<ClientView>,
@@ -103,7 +103,7 @@ async fn try_client(
 
     for user in users {
         let is_invented = trial.is_person_invented && user.user.service_account_client.is_none();
-        match issue(oidc, loaded, realm, view, user).await {
+        match issue(server, loaded, realm, view, user).await {
             Ok(Rehearsed::Issued) => {}
             Ok(Rehearsed::UserWithoutName) => {
                 return Outcome::Untried("the user lacks the value for the name ID".to_owned());
@@ -126,7 +126,7 @@ async fn try_client(
 }
 
 async fn issue(
-    oidc: &Oidc,
+    server: &Stage,
     loaded: &Loaded<'_>,
     realm: &Arc<RealmView>,
     client: &Arc<ClientView>,
@@ -144,12 +144,12 @@ async fn issue(
     let scope = Some(scope.as_str());
 
     if client.client.is_saml() {
-        let realm = &oidc.core.with_signing_key(realm, Algorithm::RS256).await?;
+        let realm = &server.core.with_signing_key(realm, Algorithm::RS256).await?;
         let request = keyraft_saml::example::ExampleRequest { realm, issuer, base_url, client, user, scope };
-        return Box::pin(keyraft_saml::rehearsal::issue(&oidc.core, request)).await;
+        return Box::pin(keyraft_saml::rehearsal::issue(&server.core, request)).await;
     }
     let request = ExampleRequest { realm, issuer, base_url, client, user, scope };
-    Box::pin(keyraft_oidc::rehearsal::issue(oidc, request)).await?;
+    Box::pin(keyraft_oidc::rehearsal::issue(&server.oidc, request)).await?;
     Ok(Rehearsed::Issued)
 }
 

@@ -7,7 +7,6 @@ use keyraft_core::{
     ClientView, RealmView,
     identity::fine_grained::schema::{self, EntityType},
 };
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     Group, User,
     authorization::{Logic, Policy, Rule},
@@ -36,10 +35,10 @@ pub(super) struct HelpDesk {
 }
 
 impl HelpDesk {
-    pub(super) async fn read(cx: &Context, realm: &RealmView) -> Result<Self, Error> {
-        let client = cx.core.client(realm, schema::CLIENT_ID).await?;
+    pub(super) async fn read(cx: &Context, realm: &Arc<RealmView>) -> Result<Self, Error> {
+        let client = cx.gateway.client(realm, schema::CLIENT_ID).await?;
         let set = match &client {
-            Some(client) => match cx.core.admin().view_resource_server(&cx.actor, realm, client).await {
+            Some(client) => match cx.admin.with_realm(realm).view_resource_server(client).await {
                 Err(Error::NotFound(_)) => Arc::default(),
                 other => other?,
             },
@@ -79,7 +78,7 @@ impl HelpDesk {
                 && !one.policies.is_empty()
                 && ![ACCESS, PROTECTION].contains(&one.name.as_str())
         });
-        if !cx.core.admin_permissions_enabled(&cx.realm) {
+        if !cx.gateway.admin_permissions_enabled(&cx.realm) {
             return Some(format!(
                 "Admin permissions are off, and turning them on puts the permission {} back in force. Turn them on \
                  in the realm settings first.",
@@ -117,5 +116,5 @@ pub(super) fn is_default(realm: &RealmView, group: &Group) -> bool {
 
 /// Returns the members of a group, up to one more than [`MAX_MEMBERS`].
 pub(super) async fn members(cx: &Context, group: &Group) -> Result<Vec<User>, Error> {
-    cx.core.admin().list_members(&cx.actor, &cx.realm, &group.id, 0, Some(i64::from(MAX_MEMBERS) + 1)).await
+    cx.admin.list_members(&group.id, 0, Some(i64::from(MAX_MEMBERS) + 1)).await
 }

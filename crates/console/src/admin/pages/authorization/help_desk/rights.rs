@@ -1,7 +1,6 @@
 //! The further rights of a help desk. Each is a policy that applies the one of its members.
 
 use keyraft_core::identity::fine_grained::help_desk::RIGHTS;
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::EntityKind;
 
 use super::{
@@ -34,7 +33,6 @@ pub(super) fn fields(desk: &HelpDesk) -> impl Iterator<Item = Field> {
 
 /// Creates the policies of the chosen rights, and deletes the others.
 pub(super) async fn store(cx: &Context, is_chosen: impl Fn(&str) -> bool) -> Result<(), Error> {
-    let admin = cx.core.admin();
     let realm = reload(cx).await?;
     let desk = HelpDesk::read(cx, &realm).await?;
     let client = desk.client.as_ref().ok_or(Error::NotFound(EntityKind::Client))?;
@@ -43,9 +41,11 @@ pub(super) async fn store(cx: &Context, is_chosen: impl Fn(&str) -> bool) -> Res
             (None, true) => {
                 let description = format!("A right of the help desk: {label}.");
                 let policy = json!({"name": name, "description": description, "type": "aggregate", "policies": [MEMBERS]});
-                admin.create_authz_policy(&cx.actor, &realm, client, &parse_body(&policy)?).await?;
+                cx.admin.with_realm(&realm).create_authz_policy(client, &parse_body(&policy)?).await?;
             }
-            (Some(stored), false) => admin.delete_authz_policy(&cx.actor, &realm, client, &stored.id).await?,
+            (Some(stored), false) => {
+                cx.admin.with_realm(&realm).delete_authz_policy(client, &stored.id).await?;
+            }
             _ => {}
         }
     }

@@ -7,7 +7,6 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use keyraft_core::RealmView;
 use keyraft_management::{
-    AdministrationExt as _,
     realms::RealmPatch,
     role_lists::{RoleList, RolesOf},
 };
@@ -34,10 +33,9 @@ pub(super) struct Request {
 
 /// Checks a request, and then carries it out.
 pub(super) async fn run(cx: &Context, desk: &HelpDesk, request: &Request) -> Result<(), Error> {
-    let admin = cx.core.admin();
     let role = query_role(cx).await?;
     let established = desk.established_group(&cx.realm);
-    let is_on = cx.core.admin_permissions_enabled(&cx.realm);
+    let is_on = cx.gateway.admin_permissions_enabled(&cx.realm);
     if let Some(conflict) = desk.conflict(cx).filter(|_| established.is_none() || !is_on) {
         return Err(invalid("", conflict));
     }
@@ -52,33 +50,33 @@ pub(super) async fn run(cx: &Context, desk: &HelpDesk, request: &Request) -> Res
     };
     if !is_on {
         let patch = RealmPatch(parse_body(&json!({"adminPermissionsEnabled": true}))?);
-        admin.patch_realm(&cx.actor, &*reload(cx).await?, &patch).await?;
+        cx.admin.with_realm(&reload(cx).await?).patch_realm(&patch).await?;
     }
-    let realm = admin.with_admin_permissions_client(reload(cx).await?).await;
+    let realm = cx.gateway.with_admin_permissions_client(reload(cx).await?).await;
     store_policies(cx, &realm, &group, &members).await?;
     if !group.roles.contains(&role.id) {
         let list = RoleList { holder: RolesOf::Group(&group.id), client: role.client.as_ref() };
         let role = RoleRepresentation::with_id(&role.id);
-        admin.grant_roles(&cx.actor, &realm, list, &[role]).await?;
+        cx.admin.with_realm(&realm).grant_roles(list, &[role]).await?;
     }
     let realm = reload(cx).await?;
     for id in &joining {
         let record =
-            cx.core.user(&realm, &id.as_str().into()).await?.ok_or(Error::NotFound(EntityKind::User))?;
+            cx.gateway.user(&realm, &id.as_str().into()).await?.ok_or(Error::NotFound(EntityKind::User))?;
         if !record.groups.contains(&group.id) {
-            admin.join_group(&cx.actor, &realm, &record, &group).await?;
+            cx.admin.with_realm(&realm).join_group(&record, &group).await?;
         }
     }
     Ok(())
 }
 
 pub(super) async fn reload(cx: &Context) -> Result<Arc<RealmView>, Error> {
-    cx.core.realm_by_id(&cx.realm.id).await?.ok_or(Error::NotFound(EntityKind::Realm))
+    cx.gateway.realm_by_id(&cx.realm.id).await?.ok_or(Error::NotFound(EntityKind::Realm))
 }
 
 /// The realm's own role `query-users`, which opens the console and the list of users.
 async fn query_role(cx: &Context) -> Result<&Role, Error> {
-    let own = cx.core.management_clients(&cx.realm).await?.iter().find(|(realm, _)| *realm == cx.realm.id);
+    let own = cx.gateway.management_clients(&cx.realm).await?.iter().find(|(realm, _)| *realm == cx.realm.id);
     own.and_then(|(_, client)| cx.realm.roles.find_by_name(Some(client), AdminRole::QueryUsers.name()))
         .ok_or(Error::NotFound(EntityKind::Role))
 }
@@ -157,7 +155,7 @@ async fn create_group(cx: &Context, name: &str) -> Result<Group, Error> {
         ));
     }
     let input = GroupRepresentation { name: Some(name.to_owned()), ..GroupRepresentation::default() };
-    cx.core.admin().create_group(&cx.actor, &cx.realm, None, &input).await.map_err(|error| match error {
+    cx.admin.create_group(None, &input).await.map_err(|error| match error {
         Error::Invalid { rule, .. } => invalid("group", rule),
         other => other,
     })
@@ -165,11 +163,10 @@ async fn create_group(cx: &Context, name: &str) -> Result<Group, Error> {
 
 async fn store_policies(
     cx: &Context,
-    realm: &RealmView,
+    realm: &Arc<RealmView>,
     group: &Group,
     members: &BTreeSet<String>,
 ) -> Result<(), Error> {
-    let admin = cx.core.admin();
     let desk = HelpDesk::read(cx, realm).await?;
     let client = desk.client.as_ref().ok_or(Error::NotFound(EntityKind::Client))?;
     let nobody = json!({"description": "Never grants.", "type": "time", "notOnOrAfter": LONG_AGO});
@@ -197,9 +194,9 @@ async fn store_policies(
         body["name"] = name.into();
         let input = parse_body(&body)?;
         match desk.set.policy_by_name(name) {
-            None => drop(admin.create_authz_policy(&cx.actor, realm, client, &input).await?),
+            None => drop(cx.admin.with_realm(realm).create_authz_policy(client, &input).await?),
             Some(stored) if replaces => {
-                admin.update_authz_policy(&cx.actor, realm, client, &stored.id, &input).await?;
+                cx.admin.with_realm(realm).update_authz_policy(client, &stored.id, &input).await?;
             }
             Some(_) => {}
         }

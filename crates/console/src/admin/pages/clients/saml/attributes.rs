@@ -1,6 +1,6 @@
 //! The ready-made mappers that send a user's email address and name to a SAML client.
 
-use keyraft_management::{AdministrationExt as _, mappers::MapperOwner};
+use keyraft_management::mappers::MapperOwner;
 use keyraft_model::{Client, EntityKind, setting::mapper_config};
 use keyraft_realm::{mappers::saml::attribute_name, representation::mapper::MapperRepresentation};
 use keyraft_saml::built_in_mappers::{EMAIL_AND_NAME, UserProperty};
@@ -75,10 +75,7 @@ async fn add(cx: Context) -> Result<Reply, Error> {
     let lede = format!("{} gets them with every sign-in.", title(client));
     form.serve(&cx, subpage(&cx, client, "Email and name", lede), async |submission| {
         let inputs: Vec<MapperRepresentation> = parse_body(&mappers(&submission.body))?;
-        cx.core
-            .admin()
-            .add_mappers(&cx.actor, &cx.realm, &MapperOwner::Client(client.id.clone()), &inputs)
-            .await?;
+        cx.admin.add_mappers(&MapperOwner::Client(client.id.clone()), &inputs).await?;
         Ok(cx.done(&back, "Assertions now have the email address and name."))
     })
     .await

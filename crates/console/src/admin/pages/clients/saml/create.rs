@@ -1,6 +1,5 @@
 //! Adds a SAML client, by hand or from its metadata.
 
-use keyraft_management::AdministrationExt as _;
 use keyraft_model::{JsonObject, saml_attribute as names};
 use keyraft_realm::representation::{client::ClientRepresentation, input::Input as _};
 use keyraft_saml::client_description;
@@ -40,7 +39,7 @@ fn name_field() -> Field {
 }
 
 async fn create(cx: &Context, input: &ClientRepresentation) -> Result<Reply, Error> {
-    let client = cx.core.admin().create_client(&cx.actor, &cx.realm, input).await.map_err(at_client_id)?;
+    let client = cx.admin.create_client(input).await.map_err(at_client_id)?;
     let message = format!("The client {} is created. Now configure your application.", title(&client));
     Ok(cx.done(&client_path(&client, "/setup"), message))
 }

@@ -1,9 +1,6 @@
 //! Adds a SAML identity provider from its metadata. It takes one step, because certificates do not fit into a query.
 
-use keyraft_management::{
-    AdministrationExt as _,
-    identity_providers::{IdentityProviderInput, discovery},
-};
+use keyraft_management::identity_providers::{IdentityProviderInput, discovery};
 use keyraft_model::JsonObject;
 use keyraft_realm::representation::input::Input as _;
 use keyraft_wire::saml::uri::NAME_ID_TRANSIENT;
@@ -85,7 +82,7 @@ pub(in crate::admin::pages) async fn from_url(
     key: &str,
     url: &str,
 ) -> Result<NewProvider, Error> {
-    let proposal = cx.core.admin().propose_provider_config(&cx.actor, &cx.realm, PROTOCOL, url).await;
+    let proposal = cx.admin.propose_provider_config(PROTOCOL, url).await;
     let discovery::ProviderProposal { config, internal_url } = proposal.map_err(at(key))?;
     let warning = internal_url.as_deref().map(internal_warning);
     Ok(NewProvider { input: provider(form, key, config)?, warning })

@@ -38,7 +38,10 @@ fn the_type_or_a_detail_tells_apart_the_causes_of_one_code() {
         ("invalid_signature", "", "identity_provider", Cause::ProviderSignature),
         ("not_allowed", "", "identity_provider", Cause::ProviderNotAllowed),
     ] {
-        let event = Event { kind: kind.to_owned(), ..refusal(error, detail, "value") };
+        let event = Event {
+            kind: keyraft_model::RecordedEventType::from_name(kind),
+            ..refusal(error, detail, "value")
+        };
         assert_eq!(cause(&event), expected);
         assert_ne!(cause(&refusal(error, "", "")), expected);
     }

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use keyraft_management::{AdministrationExt as _, user_jobs::JobSubjects, users::UserQuery};
+use keyraft_management::{user_jobs::JobSubjects, users::UserQuery};
 use keyraft_model::{JsonObject, User, UserId};
 
 use crate::admin::{
@@ -47,7 +47,7 @@ impl Selection {
         if view.by_id.is_some() {
             return Ok(Self { total: shown.len(), shown, query: None, missing: 0 });
         }
-        let total = cx.core.admin().count_users(&cx.actor, &cx.realm, &view.query).await?;
+        let total = cx.admin.count_users(&view.query).await?;
         Ok(Self { shown, query: Some(view.query), total: total.try_into().unwrap_or(usize::MAX), missing: 0 })
     }
 
@@ -62,7 +62,7 @@ impl Selection {
         }
         let mut shown = Vec::new();
         for id in &ids {
-            let record = cx.core.user(&cx.realm, id).await?.filter(|record| cx.may_view(record));
+            let record = cx.gateway.user(&cx.realm, id).await?.filter(|record| cx.may_view(record));
             shown.extend(record.map(|record| record.user.clone()));
         }
         Ok(Self { total: shown.len(), missing: ids.len() - shown.len(), shown, query: None })
@@ -93,7 +93,7 @@ impl Selection {
     }
 
     pub(super) async fn table(&self, cx: &Context) -> Result<Table, Error> {
-        let statuses = cx.core.admin().brute_force_statuses(&cx.actor, &cx.realm, &self.ids()).await?;
+        let statuses = cx.admin.brute_force_statuses(&self.ids()).await?;
         let rows = self.shown.iter().zip(&statuses).map(|(user, status)| {
             Row::new(cx.link(&user.username, &user_path(user))).cell(state(cx, user, Lockout::of(cx, status)))
         });

@@ -1,0 +1,166 @@
+//! Finds out who is calling, and keeps the sessions of the consoles.
+
+use std::sync::Arc;
+
+use keyraft_cluster::session::{InternalSid, SessionKind, UserSession};
+use keyraft_core::{
+    ClientView, Error, RealmView, UserRecord,
+    auth::{
+        admission::{AdmissionEvidence, AdmissionPath, AdmissionRefusal, Admitted},
+        sign_in_link::{LinkRefusal, SignInLink},
+    },
+    identity::actor::{Actor, CustomerAccess, registration::RegistrationToken},
+};
+use keyraft_login::{
+    identity::{self, CookieIdentity},
+    second_factor,
+};
+use keyraft_management::AdministrationExt as _;
+use keyraft_model::{Client, Organization, UnixMs, UserId};
+use keyraft_realm::admin_roles::{Principal, Privileges};
+use keyraft_web::CookieJar;
+
+use crate::Gateway;
+
+/// Actors.
+impl Gateway {
+    /// See [`Core::administrator`](keyraft_core::Core::administrator).
+    pub async fn administrator(&self, principal: &Principal, target: &RealmView) -> Result<Actor, Error> {
+        self.core.administrator(principal, target).await
+    }
+
+    /// See [`Core::privileges`](keyraft_core::Core::privileges).
+    pub async fn privileges(&self, principal: &Principal) -> Result<Privileges, Error> {
+        self.core.privileges(principal).await
+    }
+
+    /// See [`Core::customer`](keyraft_core::Core::customer).
+    pub async fn customer(
+        &self,
+        realm: &RealmView,
+        organization: &Organization,
+        access: CustomerAccess<'_>,
+    ) -> Result<Option<Actor>, Error> {
+        self.core.customer(realm, organization, access).await
+    }
+
+    /// See [`Administration::scim_token_actor`](keyraft_management::Administration::scim_token_actor).
+    pub async fn scim_token_actor(&self, realm: &RealmView, bearer: &str) -> Result<Option<Actor>, Error> {
+        self.core.admin().scim_token_actor(realm, bearer).await
+    }
+
+    /// See [`Administration::read_registration_token`](keyraft_management::Administration::read_registration_token).
+    pub async fn read_registration_token(
+        &self,
+        view: &RealmView,
+        issuer: &str,
+        token: &str,
+    ) -> Result<Option<RegistrationToken>, Error> {
+        self.core.admin().read_registration_token(view, issuer, token).await
+    }
+
+    /// See [`Administration::with_admin_permissions_client`](keyraft_management::Administration::with_admin_permissions_client).
+    pub async fn with_admin_permissions_client(&self, realm: Arc<RealmView>) -> Arc<RealmView> {
+        self.core.admin().with_admin_permissions_client(realm).await
+    }
+}
+
+/// Sessions.
+impl Gateway {
+    /// See [`Core::admit`](keyraft_core::Core::admit).
+    pub async fn admit(
+        &self,
+        path: AdmissionPath,
+        realm: &RealmView,
+        client: Option<&ClientView>,
+        user: &UserId,
+        evidence: AdmissionEvidence<'_>,
+    ) -> Result<Result<Admitted, AdmissionRefusal>, Error> {
+        self.core.admit(path, realm, client, user, evidence).await
+    }
+
+    /// See [`Core::check_sign_in_link`](keyraft_core::Core::check_sign_in_link).
+    pub async fn check_sign_in_link(
+        &self,
+        realm: &RealmView,
+        console: &ClientView,
+        key: &str,
+    ) -> Result<Result<(SignInLink, Admitted), LinkRefusal>, Error> {
+        self.core.check_sign_in_link(realm, console, key).await
+    }
+
+    /// See [`Core::use_sign_in_link`](keyraft_core::Core::use_sign_in_link).
+    pub async fn use_sign_in_link(
+        &self,
+        realm: &Arc<RealmView>,
+        console: &Arc<ClientView>,
+        key: &str,
+        ip: String,
+    ) -> Result<Result<(Box<UserSession>, UnixMs), LinkRefusal>, Error> {
+        self.core.use_sign_in_link(realm, console, key, ip).await
+    }
+
+    /// See [`Core::end_link_session`](keyraft_core::Core::end_link_session).
+    pub async fn end_link_session(&self, sid: &InternalSid) -> Result<(), Error> {
+        self.core.end_link_session(sid).await
+    }
+
+    /// See [`Core::public_sid_in_memory`](keyraft_core::Core::public_sid_in_memory).
+    pub fn public_sid_in_memory(&self, sid: &InternalSid) -> String {
+        self.core.public_sid_in_memory(sid)
+    }
+
+    /// Returns the session of a browser's identity cookie. See [`identity::find`].
+    pub async fn find_identity(
+        &self,
+        realm: &RealmView,
+        issuer: &str,
+        cookies: &CookieJar,
+    ) -> Result<Option<CookieIdentity>, Error> {
+        identity::find(&self.core, realm, issuer, cookies).await
+    }
+
+    /// See [`identity::replace_migrated`].
+    pub async fn replace_migrated_cookie(
+        &self,
+        realm: &RealmView,
+        issuer: &str,
+        identity: &CookieIdentity,
+        cookies: &mut CookieJar,
+    ) -> Result<(), Error> {
+        identity::replace_migrated(&self.core, realm, issuer, identity, cookies).await
+    }
+
+    /// Returns a session that has not ended.
+    pub async fn find_session(
+        &self,
+        realm: &RealmView,
+        sid: &str,
+        kind: SessionKind,
+    ) -> Result<Option<Arc<UserSession>>, Error> {
+        self.core.sessions.find(realm, sid, kind).await
+    }
+
+    /// Records that the caller has used their session, so that it does not end as idle.
+    pub async fn touch_session(
+        &self,
+        realm: &RealmView,
+        session: &UserSession,
+        client: &Client,
+        now: UnixMs,
+    ) -> Result<(), Error> {
+        self.core.sessions.touch(realm, session, Some(client), now).await
+    }
+
+    /// See [`second_factor::needs_step_up`].
+    pub async fn needs_step_up(
+        &self,
+        realm: &RealmView,
+        user: &UserRecord,
+        session: Option<&UserSession>,
+        kind: &str,
+        now: UnixMs,
+    ) -> Result<bool, Error> {
+        second_factor::needs_step_up(&self.core, realm, user, session, kind, now).await
+    }
+}
