@@ -417,7 +417,7 @@ async fn expired(login: &Login, req: &BrowserRequest, token: &ActionToken) -> Re
 /// Emits the event of a refused link. It names the user and client only of a token that the realm has signed.
 fn emit_refusal(login: &Login, req: &BrowserRequest, token: Option<&ActionToken>, error: EventError) {
     login.services().core.events.emit(&Event {
-        kind: EventType::ExecuteActionTokenError.to_string(),
+        kind: EventType::ExecuteActionTokenError.into(),
         realm_id: req.realm.id.clone(),
         client_id: token.map(|token| token.azp.clone()),
         user_id: token.map(|token| token.sub.clone()),

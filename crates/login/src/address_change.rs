@@ -77,7 +77,7 @@ impl AddressChange<'_> {
         let kind = if is_sent { EventType::SendVerifyEmail } else { EventType::SendVerifyEmail.error() };
         let details = [("username", self.user.username.as_str()), ("email", self.address)];
         Event {
-            kind: kind.to_string(),
+            kind: kind.into(),
             realm_id: self.realm.id.clone(),
             client_id: Some(self.client_id.to_owned()),
             user_id: Some(self.user.id.to_string()),

@@ -2,19 +2,18 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Attributes, ClientUuid, RealmId, UnixMs, UserId};
+use crate::{Attributes, ClientUuid, RealmId, RecordedEventType, UnixMs, UserId};
 
 /// A user event, such as a login, as Keycloak's `EventRepresentation`.
 ///
-/// `kind` is the name of an [`EventType`](crate::EventType). `error` is the name of an
-/// [`EventError`](crate::EventError), or a sentence for a failure that has no code.
+/// `error` is the name of an [`EventError`](crate::EventError), or a sentence for a failure that has no code.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[expect(missing_docs, reason = "the fields are Keycloak's EventRepresentation members by name")]
 pub struct Event {
     pub time: UnixMs,
     #[serde(rename = "type")]
-    pub kind: String,
+    pub kind: RecordedEventType,
     pub realm_id: RealmId,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client_id: Option<String>,

@@ -1,10 +1,11 @@
 //! The types of user events.
 
+use serde::{Deserialize, Serialize, Serializer};
+
 use crate::names::named_enum;
 
 named_enum! {
-    /// The `type` of a user event. [`Event::kind`](crate::Event::kind) holds its name, so that a stored event of a type
-    /// that this release does not know still loads.
+    /// The `type` of a user event. A stored event holds a [`RecordedEventType`].
     EventType {
         AuthreqidToToken = "AUTHREQID_TO_TOKEN",
         AuthreqidToTokenError = "AUTHREQID_TO_TOKEN_ERROR",
@@ -257,6 +258,77 @@ impl EventType {
     }
 }
 
+/// The type of an [`Event`](crate::Event), which is written as its name.
+///
+/// Keycloak, its extensions and later releases store events of types that this release does not know. They must still load.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(from = "String")]
+pub enum RecordedEventType {
+    /// A type of this release.
+    Known(EventType),
+    /// Any other name.
+    Other(String),
+}
+
+impl RecordedEventType {
+    /// Returns the type with that name.
+    pub fn from_name(name: &str) -> Self {
+        EventType::from_name(name).map_or_else(|| Self::Other(name.to_owned()), Self::Known)
+    }
+
+    /// Returns its name.
+    pub fn as_str(&self) -> &str {
+        match self {
+            Self::Known(kind) => kind.as_str(),
+            Self::Other(name) => name,
+        }
+    }
+
+    /// Returns the type if this release knows it.
+    pub fn known(&self) -> Option<EventType> {
+        match self {
+            Self::Known(kind) => Some(*kind),
+            Self::Other(_) => None,
+        }
+    }
+}
+
+impl Default for RecordedEventType {
+    fn default() -> Self {
+        Self::Other(String::new())
+    }
+}
+
+impl From<EventType> for RecordedEventType {
+    fn from(kind: EventType) -> Self {
+        Self::Known(kind)
+    }
+}
+
+impl From<String> for RecordedEventType {
+    fn from(name: String) -> Self {
+        EventType::from_name(&name).map_or(Self::Other(name), Self::Known)
+    }
+}
+
+impl PartialEq<EventType> for RecordedEventType {
+    fn eq(&self, other: &EventType) -> bool {
+        self.known() == Some(*other)
+    }
+}
+
+impl std::fmt::Display for RecordedEventType {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+impl Serialize for RecordedEventType {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.as_str())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -270,8 +342,12 @@ mod tests {
     }
 
     #[test]
-    fn stored_event_of_an_unknown_type_loads() {
-        let event: Event = serde_json::from_str(r#"{"type": "FROM_A_LATER_RELEASE"}"#).unwrap();
-        assert_eq!(event.kind, "FROM_A_LATER_RELEASE");
+    fn stored_event_keeps_the_name_of_a_known_or_unknown_type() {
+        for (name, expected) in [("LOGIN", Some(EventType::Login)), ("FROM_A_LATER_RELEASE", None)] {
+            let event: Event = serde_json::from_value(serde_json::json!({"type": name})).unwrap();
+
+            assert_eq!(event.kind.known(), expected);
+            assert_eq!(serde_json::to_value(&event).unwrap()["type"], name);
+        }
     }
 }

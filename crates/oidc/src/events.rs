@@ -9,7 +9,7 @@ use crate::{Oidc, client_auth};
 /// Creates an event with the request's type, IP address and client.
 pub(crate) fn event(req: &RealmRequest, kind: EventType, client_id: Option<&str>) -> Event {
     Event {
-        kind: kind.to_string(),
+        kind: kind.into(),
         realm_id: req.realm.id.clone(),
         client_id: client_id.map(str::to_owned),
         ip_address: Some(req.ip()),

@@ -92,7 +92,7 @@ impl Webhook {
     /// Whether it receives a user event.
     pub fn wants_user_event(&self, event: &Event) -> bool {
         let is_listed = event.client_id.as_ref().is_some_and(|client| self.client_ids.contains(client));
-        self.wants_user_type(&event.kind) && (is_listed || self.client_ids.is_empty())
+        self.wants_user_type(event.kind.as_str()) && (is_listed || self.client_ids.is_empty())
     }
 
     /// Whether it receives any admin events.

@@ -56,8 +56,7 @@ pub async fn list(
     let sql = if ascending { OLDEST } else { NEWEST };
     let (at, pos, id) = after.parts();
     let rows = on.rows(sql, args![realm.as_str(), from, to, at, pos, id, limit]).await?;
-    let is_full = i64::try_from(rows.len()).is_ok_and(|count| count == limit);
-    let end = rows.last().filter(|_| is_full).map(EventCursor::of).transpose()?;
+    let end = EventCursor::after_page(&rows, limit)?;
     let found =
         rows.iter().map(|row| doc::read(row, col!([OLDEST, NEWEST].doc))).collect::<Result<_, Error>>()?;
     Ok((found, end))

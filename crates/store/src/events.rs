@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use keyraft_model::{Event, RealmId, UnixMs, text::lower};
+use keyraft_model::{Event, EventType, RealmId, UnixMs, UserId, text::lower};
 
 use crate::{
     Db, Error, ReadSource, Sql, Tx, admin_events, bulk,
@@ -55,43 +55,27 @@ pub struct StoredEvent {
     pub event: Event,
 }
 
-/// A filter for events.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A filter for events. A condition that is `None` matches every event, and an empty text matches none.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EventFilter {
-    /// The event type; empty for any.
-    pub kind: String,
-    /// The client ID; empty for any.
-    pub client_id: String,
-    /// The user id; empty for any.
-    pub user_id: String,
-    /// One of [`Event::entered_names`], in any letter case; empty for any. It has no column, so it shortens the pages.
-    pub entered_name: String,
-    /// The IP address; empty for any.
-    pub ip: String,
+    /// The event type.
+    pub kind: Option<EventType>,
+    /// The client ID.
+    pub client_id: Option<String>,
+    /// The user, who may have been deleted.
+    pub user_id: Option<UserId>,
+    /// One of [`Event::entered_names`], in any letter case. It has no column, so it shortens the pages.
+    pub entered_name: Option<String>,
+    /// The IP address, as the event spells it.
+    pub ip: Option<String>,
     /// Whether only failures match. Their types end in `_ERROR`.
     pub only_failures: bool,
-    /// The earliest time, in Unix milliseconds.
-    pub from: i64,
-    /// The latest time, in Unix milliseconds.
-    pub to: i64,
+    /// The earliest time.
+    pub from: Option<UnixMs>,
+    /// The latest time.
+    pub to: Option<UnixMs>,
     /// Whether the oldest come first.
     pub ascending: bool,
-}
-
-impl Default for EventFilter {
-    fn default() -> Self {
-        Self {
-            kind: String::new(),
-            client_id: String::new(),
-            user_id: String::new(),
-            entered_name: String::new(),
-            ip: String::new(),
-            only_failures: false,
-            from: i64::MIN,
-            to: i64::MAX,
-            ascending: false,
-        }
-    }
 }
 
 /// The number of similar events in one hour.
@@ -99,12 +83,24 @@ impl Default for EventFilter {
 pub struct HourlyCount {
     /// The start of the hour.
     pub hour: UnixMs,
-    /// `LOGIN` or `LOGIN_ERROR`; empty for all other types.
-    pub kind: String,
-    /// The client ID for `LOGIN`; empty otherwise.
-    pub client_id: String,
+    /// What the events have in common.
+    pub group: EventGroup,
     /// The number of events.
     pub count: i64,
+}
+
+/// The events that [`count_hourly`] counts together.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum EventGroup {
+    /// `LOGIN` events of one client.
+    SignIns {
+        /// The client ID.
+        client_id: String,
+    },
+    /// `LOGIN_ERROR` events of all clients.
+    FailedSignIns,
+    /// Events of all other types.
+    Others,
 }
 
 /// A position in a list of events.
@@ -125,12 +121,17 @@ impl EventCursor {
         }
     }
 
-    pub(crate) fn of(row: &Row) -> Result<Self, Error> {
-        Ok(Self {
-            at: row.int(col!(PAGES.at_ms))?,
-            pos: row.int(col!(PAGES.pos))?,
-            id: row.text(col!(PAGES.id))?,
-        })
+    /// Returns the position after a page of rows; `None` if it is shorter than its limit, and therefore the last.
+    pub(crate) fn after_page(rows: &[Row], limit: i64) -> Result<Option<Self>, Error> {
+        let is_full = i64::try_from(rows.len()) == Ok(limit);
+        if is_full && let Some(last) = rows.last() {
+            return Ok(Some(Self {
+                at: last.int(col!(PAGES.at_ms))?,
+                pos: last.int(col!(PAGES.pos))?,
+                id: last.text(col!(PAGES.id))?,
+            }));
+        }
+        Ok(None)
     }
 
     pub(crate) fn parts(&self) -> (i64, i64, &str) {
@@ -177,7 +178,7 @@ fn columns(stored: &StoredEvent) -> Result<Vec<Arg>, Error> {
         &stored.id,
         event.time.0,
         next_pos(),
-        &event.kind,
+        event.kind.as_str(),
         text(&event.client_id),
         text(&event.user_id),
         text(&event.ip_address),
@@ -193,15 +194,23 @@ pub async fn list(
     after: &EventCursor,
     limit: i64,
 ) -> Result<(Vec<StoredEvent>, Option<EventCursor>), Error> {
+    let client_id = filter.client_id.as_deref();
+    let user_id = filter.user_id.as_ref().map(UserId::as_str);
+    let ip = filter.ip.as_deref();
+    // The statements take an empty text for "no condition", which would reveal the events of every user.
+    if [client_id, user_id, ip].contains(&Some("")) {
+        return Ok((Vec::new(), None));
+    }
+
     let sql = if filter.ascending { OLDEST } else { NEWEST };
     let args = args![
         realm.as_str(),
-        filter.from,
-        filter.to,
-        &filter.kind,
-        &filter.client_id,
-        &filter.user_id,
-        &filter.ip,
+        filter.from.map_or(i64::MIN, |from| from.0),
+        filter.to.map_or(i64::MAX, |to| to.0),
+        filter.kind.map_or("", EventType::as_str),
+        client_id.unwrap_or_default(),
+        user_id.unwrap_or_default(),
+        ip.unwrap_or_default(),
         after.at,
         after.pos,
         &after.id,
@@ -209,17 +218,16 @@ pub async fn list(
         if filter.only_failures { "%_ERROR" } else { "" },
     ];
     let rows = on.rows(sql.uncached(), args).await?;
-    let is_full = i64::try_from(rows.len()).is_ok_and(|count| count == limit);
-    let end = rows.last().filter(|_| is_full).map(EventCursor::of).transpose()?;
-    let stored = |row: &Row| {
-        Ok(StoredEvent { id: row.text(col!(PAGES.id))?, event: doc::read(row, col!(PAGES.doc))? })
-    };
-    let mut page: Vec<StoredEvent> = rows.iter().map(stored).collect::<Result<_, Error>>()?;
-    if !filter.entered_name.is_empty() {
-        let wanted = lower(&filter.entered_name);
+
+    let mut page = Vec::with_capacity(rows.len());
+    for row in &rows {
+        page.push(StoredEvent { id: row.text(col!(PAGES.id))?, event: doc::read(row, col!(PAGES.doc))? });
+    }
+    if let Some(name) = &filter.entered_name {
+        let wanted = lower(name);
         page.retain(|stored| stored.event.entered_names().any(|name| lower(name) == wanted));
     }
-    Ok((page, end))
+    Ok((page, EventCursor::after_page(&rows, limit)?))
 }
 
 /// Finds an event by id.
@@ -236,15 +244,21 @@ pub async fn count_hourly(
     limit: i64,
 ) -> Result<Vec<HourlyCount>, Error> {
     let rows = on.rows(HOURLY.uncached(), args![realm.as_str(), from.0, limit]).await?;
-    let read = |row: &Row| {
-        Ok(HourlyCount {
+
+    let mut counts = Vec::with_capacity(rows.len());
+    for row in rows {
+        let group = match EventType::from_name(&row.text(col!(HOURLY.outcome))?) {
+            Some(EventType::Login) => EventGroup::SignIns { client_id: row.text(col!(HOURLY.signed_in_to))? },
+            Some(EventType::LoginError) => EventGroup::FailedSignIns,
+            _ => EventGroup::Others,
+        };
+        counts.push(HourlyCount {
             hour: UnixMs(row.int(col!(HOURLY.hour_ms))?),
-            kind: row.text(col!(HOURLY.outcome))?,
-            client_id: row.text(col!(HOURLY.signed_in_to))?,
+            group,
             count: row.int(col!(HOURLY.total))?,
-        })
-    };
-    rows.iter().map(read).collect()
+        });
+    }
+    Ok(counts)
 }
 
 /// Deletes a realm's events that are older than `before`, and returns their number.

@@ -176,7 +176,7 @@ impl Core {
     fn report_refusal(&self, request: Request<'_>, limit: Limit) {
         note_refusal(limit);
         self.events.emit(&Event {
-            kind: request.action.event().to_string(),
+            kind: request.action.event().into(),
             realm_id: request.realm.id.clone(),
             user_id: request.user.map(ToString::to_string),
             ip_address: Some(request.ip.to_string()),

@@ -30,7 +30,7 @@ impl Core {
                 ("reason", "unproven_address"),
             ];
             self.events.emit(&Event {
-                kind: EventType::UpdateEmail.to_string(),
+                kind: EventType::UpdateEmail.into(),
                 realm_id: realm.id.clone(),
                 user_id: Some(id.to_string()),
                 details: details.into_iter().map(|(name, text)| (name.to_owned(), text.to_owned())).collect(),

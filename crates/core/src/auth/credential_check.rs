@@ -11,6 +11,7 @@ use keyraft_crypto::{
     Secret, digest,
     otp::{Otp, OtpKind},
     password::{self, HashParameters, PasswordHash},
+    seal::KeyPurpose,
 };
 use keyraft_federation::ldap::users::BindOutcome;
 use keyraft_model::{
@@ -332,7 +333,7 @@ impl Core {
         error: &keyraft_crypto::Error,
     ) -> Error {
         self.events.emit(&Event {
-            kind: EventType::LoginError.to_string(),
+            kind: EventType::LoginError.into(),
             realm_id: realm.id.clone(),
             user_id: Some(user.id.to_string()),
             error: Some(EventError::CredentialNotSupported.to_string()),
@@ -379,8 +380,7 @@ impl Core {
             Some(hash) => vec![*hash.parameters()],
             None => self.hash_kinds(realm).await?,
         };
-        let seed = self.keys.derive("decoy", realm.id.as_str());
-        let seed = seed.current().keyed_hash(b"seed");
+        let seed = self.keys.derive(KeyPurpose::DecoyPassword, realm.id.as_str()).keyed_hash(b"seed");
         Ok(password::decoy(&seed, &name_forms::comparable(name.trim()), &kinds))
     }
 
@@ -508,7 +508,7 @@ impl Core {
             }
         };
         self.events.emit(&Event {
-            kind: kind.to_string(),
+            kind: kind.into(),
             realm_id: realm.id.clone(),
             user_id: Some(user.to_string()),
             ip_address: Some(ip.to_owned()),

@@ -213,7 +213,7 @@ fn granted(
 ) -> Event {
     Event {
         time: now,
-        kind: EventType::GrantConsent.to_string(),
+        kind: EventType::GrantConsent.into(),
         realm_id: realm.id.clone(),
         client_id: Some(client.client.client_id.clone()),
         user_id: Some(user.user.id.to_string()),

@@ -93,6 +93,7 @@ impl Events {
 
     fn record(&self, event: &Event, request: Option<&UserRequest<'_>>) {
         let Event { kind, realm_id, client_id, user_id, session_id, ip_address, error, details, .. } = event;
+        let kind = kind.as_str();
         let text = |text: &Option<String>| text.clone().unwrap_or_default();
         let details_json = || serde_json::to_string(details).unwrap_or_default();
         if let Some(error) = error {
@@ -106,7 +107,7 @@ impl Events {
                 session = text(session_id), ip = text(ip_address), details = details_json(), "event"
             );
         }
-        counter(kind.clone()).increment(1);
+        counter(kind.to_owned()).increment(1);
         self.count_usage(realm_id, kind);
         if error.is_none() {
             return self.enqueue(event, request);
@@ -119,14 +120,14 @@ impl Events {
     /// Records a success in `realm`. Most events are successes, so the event is built only if it will be logged,
     /// stored or sent.
     pub fn passed(&self, realm: &Realm, kind: EventType, event: impl FnOnce() -> Event) {
-        let kind = kind.as_str();
+        let name = kind.as_str();
         let is_read = tracing::enabled!(target: "keyraft::events", tracing::Level::DEBUG);
-        if is_read || storage::is_stored(realm, kind) || self.may_be_sent(realm, kind) {
-            self.emit(&Event { kind: kind.to_owned(), ..event() });
+        if is_read || storage::is_stored(realm, name) || self.may_be_sent(realm, name) {
+            self.emit(&Event { kind: kind.into(), ..event() });
         } else {
-            self.count_usage(&realm.id, kind);
+            self.count_usage(&realm.id, name);
             SUCCESS_COUNTERS
-                .with_borrow_mut(|known| known.entry(kind).or_insert_with(|| counter(kind)).increment(1));
+                .with_borrow_mut(|known| known.entry(name).or_insert_with(|| counter(name)).increment(1));
         }
     }
 

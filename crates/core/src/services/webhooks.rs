@@ -67,7 +67,7 @@ pub(crate) fn of_user_event(realm: &RealmView, stored: &StoredEvent) -> Vec<Webh
     if !is_wanted(realm, &stored.event) {
         return Vec::new();
     }
-    let kind = user_type(&stored.event.kind);
+    let kind = user_type(stored.event.kind.as_str());
     let mut data = represent(stored);
     cut_texts(&mut data);
     let receivers = realm.event_receivers().filter(|webhook| webhook.wants_user_event(&stored.event));

@@ -68,7 +68,9 @@ pub(super) async fn sign_in_of(
     realm: &RealmView,
     event: &Event,
 ) -> Result<Option<SignIn>, Error> {
-    let Some(kind) = wanted(realm, &event.kind).filter(|_| event.error.is_none()) else { return Ok(None) };
+    let Some(kind) = wanted(realm, event.kind.as_str()).filter(|_| event.error.is_none()) else {
+        return Ok(None);
+    };
     let client_id = event.client_id.clone().unwrap_or_default();
     let resource = if kind == EventKind::ClientAuthenticated {
         core.client(realm, &client_id).await?.map(|view| view.client.id.to_string())

@@ -91,7 +91,7 @@ pub(super) fn emit_stray(
     details: &[(&str, &str)],
 ) {
     login.services().core.events.emit(&Event {
-        kind: kind.to_string(),
+        kind: kind.into(),
         realm_id: req.realm.id.clone(),
         ip_address: Some(req.origin.client_ip.to_string()),
         error: Some(error.to_string()),

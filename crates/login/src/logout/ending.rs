@@ -58,7 +58,7 @@ impl<'a> Logout<'a> {
     /// Creates an event of this request.
     pub fn event(self, kind: EventType, client_id: Option<&str>) -> Event {
         Event {
-            kind: kind.to_string(),
+            kind: kind.into(),
             realm_id: self.req.realm.id.clone(),
             client_id: client_id.map(str::to_owned),
             ip_address: Some(self.req.ip()),
@@ -177,7 +177,7 @@ impl<'a> Logout<'a> {
             LogoutInitiator::Link { client_id, next, initiating_idp } => {
                 let now = self.core().now().await?;
                 let remainder = Remainder::new(client_id.clone(), next.clone(), now);
-                (remainder.seal(self)?, initiating_idp.as_deref())
+                (remainder.seal(self), initiating_idp.as_deref())
             }
             LogoutInitiator::Client { .. } => (random::base64url(24), None),
             LogoutInitiator::Provider { .. } => return Ok(()),

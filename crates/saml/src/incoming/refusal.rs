@@ -51,7 +51,7 @@ impl Refusal {
             "SAML request refused"
         );
         core.events.emit(&Event {
-            kind: event.error().to_string(),
+            kind: event.error().into(),
             realm_id: req.realm.id.clone(),
             client_id: self.client_id.clone(),
             ip_address: Some(req.ip()),

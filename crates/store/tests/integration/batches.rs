@@ -238,7 +238,7 @@ async fn events_are_counted_by_hour_found_by_id_and_filtered_by_failure() {
             id: time.to_string(),
             event: keyraft_model::Event {
                 time: UnixMs(time),
-                kind: kind.into(),
+                kind: keyraft_model::RecordedEventType::from_name(kind),
                 realm_id: realm.clone(),
                 client_id: Some("shop".into()),
                 ..Default::default()
@@ -248,22 +248,39 @@ async fn events_are_counted_by_hour_found_by_id_and_filtered_by_failure() {
 
         let count = async |limit| {
             let counts = events::count_hourly(db, realm, UnixMs(7), limit).await.expect("counts");
-            let mut counts: Vec<_> = counts
-                .iter()
-                .map(|c| format!("{} {} {} {}", c.hour.0 / HOUR, c.kind, c.client_id, c.count))
-                .collect();
+            let mut counts: Vec<_> =
+                counts.iter().map(|c| format!("{} {:?} {}", c.hour.0 / HOUR, c.group, c.count)).collect();
             counts.sort();
             counts
         };
-        assert_eq!(count(9).await, ["0 LOGIN shop 2", "1   1", "1 LOGIN_ERROR  1"]);
-        assert_eq!(count(2).await, ["1   1", "1 LOGIN_ERROR  1"]);
+        assert_eq!(
+            count(9).await,
+            [r#"0 SignIns { client_id: "shop" } 2"#, "1 FailedSignIns 1", "1 Others 1"]
+        );
+        assert_eq!(count(2).await, ["1 FailedSignIns 1", "1 Others 1"]);
 
         assert_eq!(events::find(db, realm, "7").await.expect("reads").as_ref(), Some(&stored[1]));
         assert_eq!(events::find(db, &"other".into(), "7").await.expect("reads"), None);
-        let filter = events::EventFilter { only_failures: true, ..Default::default() };
-        let failed =
-            events::list(db, realm, &filter, &events::EventCursor::start(false), 9).await.expect("lists");
-        assert_eq!(failed.0, stored[3..4]);
+
+        let any = events::EventFilter::default;
+        let start = events::EventCursor::start(true);
+        for (filter, expected) in [
+            (any(), &stored[..]),
+            (events::EventFilter { only_failures: true, ..any() }, &stored[3..4]),
+            (events::EventFilter { kind: Some(keyraft_model::EventType::Logout), ..any() }, &stored[4..]),
+            (
+                events::EventFilter { from: Some(UnixMs(7)), to: Some(UnixMs(HOUR + 6)), ..any() },
+                &stored[1..3],
+            ),
+            (events::EventFilter { client_id: Some("shop".into()), ..any() }, &stored[..]),
+            (events::EventFilter { client_id: Some(String::new()), ..any() }, &[]),
+            (events::EventFilter { user_id: Some("".into()), ..any() }, &[]),
+            (events::EventFilter { ip: Some(String::new()), ..any() }, &[]),
+        ] {
+            let filter = events::EventFilter { ascending: true, ..filter };
+            let (found, _) = events::list(db, realm, &filter, &start, 9).await.expect("lists");
+            assert_eq!(found, expected, "{filter:?}");
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use keyraft_core::identity::actor::Actor;
 use keyraft_management::{AdministrationExt as _, events::refusals::MAX_SCANNED};
+use keyraft_model::UnixMs;
 use keyraft_store::events::{self, EventFilter, StoredEvent};
 use serde_json::json;
 
@@ -22,7 +23,8 @@ async fn filter_by_entered_name_reads_a_limited_number_of_events() {
     events::insert(&core.store, &failures, &[]).await.expect("inserts");
 
     for (to, expected) in [(MAX_SCANNED, &["1"][..]), (MAX_SCANNED - 1, &["1", "0"])] {
-        let filter = EventFilter { entered_name: "Lena".into(), to, ..EventFilter::default() };
+        let filter =
+            EventFilter { entered_name: Some("Lena".into()), to: Some(UnixMs(to)), ..EventFilter::default() };
         let found =
             core.admin().list_events(&Actor::system(), &realm, filter, &[], 0, 10).await.expect("lists");
         assert_eq!(found.iter().map(|stored| stored.id.as_str()).collect::<Vec<_>>(), expected);

@@ -89,7 +89,7 @@ impl<'a> Client<'a> {
         let hook = self.store.config(HOOK).map(|name| ("hook", name));
         self.core.events.emit(&Event {
             time: self.core.cluster.local_view().now(),
-            kind: EventType::LoginError.to_string(),
+            kind: EventType::LoginError.into(),
             realm_id: self.realm.id.clone(),
             error: Some(EventError::HookFailed.to_string()),
             details: details

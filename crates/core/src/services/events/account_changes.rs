@@ -72,11 +72,11 @@ impl UserRequest<'_> {
         }
 
         let realm = self.realm;
-        if event.kind == EventType::UpdateEmail.as_str() {
+        if event.kind == EventType::UpdateEmail {
             let verifies_addresses = realm.verify_email || confirms_addresses(realm);
             return is_on(realm) || verifies_addresses && has_mail_server(realm);
         }
-        event.kind == EventType::UpdateProfile.as_str() && is_on(realm)
+        event.kind == EventType::UpdateProfile && is_on(realm)
     }
 }
 

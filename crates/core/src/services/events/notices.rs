@@ -257,7 +257,7 @@ fn credential_of(event: &Event) -> &str {
 
 /// Returns the notice of an event, if it is of one of these types.
 fn select(event: &Event, types: &[EventType]) -> Option<EventNotice> {
-    let kind = types.iter().copied().find(|kind| kind.as_str() == event.kind && has_email(*kind))?;
+    let kind = types.iter().copied().find(|kind| event.kind == *kind && has_email(*kind))?;
     let credential = credential_of(event);
 
     // These changes emit two events each, of which one is reported.
@@ -284,7 +284,7 @@ mod tests {
         for (realm, kind, user) in events {
             let realm_id = realm.to_string().as_str().into();
             let user_id = Some(user.to_string());
-            notices.offer(&Event { kind: kind.to_string(), realm_id, user_id, ..Event::default() });
+            notices.offer(&Event { kind: kind.into(), realm_id, user_id, ..Event::default() });
         }
         notices
     }

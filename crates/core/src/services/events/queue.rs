@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     fn event(kind: &str) -> Event {
-        Event { kind: kind.to_owned(), ..Event::default() }
+        Event { kind: keyraft_model::RecordedEventType::from_name(kind), ..Event::default() }
     }
 
     #[tokio::test]

@@ -103,7 +103,7 @@ enum Traffic {
 
 impl Traffic {
     fn of(event: &Event) -> Self {
-        match EventType::from_name(&event.kind) {
+        match event.kind.known() {
             Some(
                 EventType::RefreshTokenError
                 | EventType::IntrospectTokenError
@@ -136,7 +136,9 @@ impl Memory {
         let Some(refusal) = reduce(event) else { return };
         let state = &mut *self.state();
         let queue = state.queues.entry((event.realm_id.clone(), Traffic::of(event))).or_default();
-        if event.kind == ERROR_PAGE && queue.iter().rev().any(|known| known.error_id == event.error_id) {
+        if event.kind.as_str() == ERROR_PAGE
+            && queue.iter().rev().any(|known| known.error_id == event.error_id)
+        {
             return;
         }
         queue.push_back(Event { time: now, ..refusal });

@@ -31,9 +31,9 @@ pub(super) fn is_stored(realm: &Realm, kind: &str) -> bool {
 
 /// Whether an event is stored, or passed to a webhook or workflow.
 pub(super) fn is_written(realm: &RealmView, event: &Event) -> bool {
-    is_stored(&realm.settings, &event.kind)
+    is_stored(&realm.settings, event.kind.as_str())
         || webhooks::is_wanted(realm, event)
-        || workflow_events::wanted(realm, &event.kind).is_some()
+        || workflow_events::wanted(realm, event.kind.as_str()).is_some()
 }
 
 /// The rows of one event.
@@ -131,7 +131,7 @@ async fn prepare_batch(core: &Core, next: Vec<(Instant, Event)>) -> Result<Vec<R
                 event.time = UnixMs(now.0.saturating_sub(waited));
             }
             let sign_in = workflow_events::sign_in_of(core, &view, &event).await?;
-            let is_kept = is_stored(&view.settings, &event.kind);
+            let is_kept = is_stored(&view.settings, event.kind.as_str());
             let stored = StoredEvent { id: keyraft_crypto::random::uuid(), event };
             let messages = webhooks::of_user_event(&view, &stored);
             batch.push(Rows { stored: is_kept.then_some(stored), messages, sign_in });

@@ -119,7 +119,7 @@ impl Delivery {
             return Ok(Ok(()));
         };
         tracing::warn!(%error, realm = realm.name, "failed to send email");
-        let kind = EventType::SendVerifyEmailError.to_string();
+        let kind = EventType::SendVerifyEmailError.into();
         core.events.emit(&Event {
             kind,
             error: Some(EventError::EmailSendFailed.to_string()),

@@ -4,7 +4,7 @@ const NOW: UnixMs = UnixMs(1_800_000_000_000);
 
 fn refusal(realm: &str, kind: &str, id: &str) -> Event {
     Event {
-        kind: kind.to_owned(),
+        kind: keyraft_model::RecordedEventType::from_name(kind),
         realm_id: realm.into(),
         error: Some("invalid_request".to_owned()),
         error_id: Some(id.to_owned()),
@@ -70,7 +70,8 @@ fn error_page_is_recorded_only_if_its_request_has_no_event() {
         memory.record(&refusal("shop", kind, id), NOW);
     }
 
-    let kinds = |id| memory.find(&by_id(id)).into_iter().map(|found| found.kind).collect::<Vec<_>>();
+    let kinds =
+        |id| memory.find(&by_id(id)).into_iter().map(|found| found.kind.to_string()).collect::<Vec<_>>();
     assert_eq!(kinds("both"), ["LOGIN_ERROR"]);
     assert_eq!(kinds("page"), [ERROR_PAGE]);
 }
