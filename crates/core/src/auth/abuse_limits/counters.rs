@@ -19,11 +19,11 @@ use keyraft_cluster::{
     command::{OnceKey, OnceKind},
 };
 use keyraft_crypto::random;
-use keyraft_model::{DurationMs, RealmId, UnixMs};
+use keyraft_model::{DurationMs, RealmId, UnixMs, UserId};
 
 use super::{
     Request, network,
-    settings::{self, Limit, Rate},
+    settings::{self, Limit, LimitDefinition, LimitKind, Rate},
 };
 use crate::{Error, auth::sessions::Sessions};
 
@@ -50,21 +50,23 @@ impl Counter {
     pub(super) fn of(request: Request<'_>, limit: Limit) -> Option<Self> {
         let realm = &request.realm.settings;
         let rate = settings::rate(realm, limit, request.ip)?;
-        let unit = if limit.is_per_address() { network::unit(request.ip).to_string() } else { String::new() };
-        let user = request.user.filter(|_| limit.is_per_user()).map_or("", |user| user.as_str());
+        let LimitDefinition { scope, kind, .. } = limit.definition();
+
+        let unit = if scope.is_per_address() { network::unit(request.ip).to_string() } else { String::new() };
+        let user = if scope.is_per_user() { request.user.map_or("", UserId::as_str) } else { "" };
         // The window is part of the name, so that markers of a longer window stop counting when it is shortened.
         let prefix = request.action.counter_prefix();
         let secs = rate.window.secs();
-        // A flood elsewhere must not lift the limits on guesses and SMS. If the realm's own share is full, they refuse.
-        let charged_to = if limit.is_for_wrong_codes() || limit.is_for_sms() {
-            realm.id.clone()
-        } else {
-            MARKER_REALM.into()
-        };
         let mut name = format!("{prefix}|{secs}|{}|{unit}|{user}", realm.id);
-        if limit.is_for_sms() {
+        if kind == LimitKind::Sms {
             name.extend(["|", limit.name()]);
         }
+
+        let charged_to = match kind {
+            // A flood elsewhere must not lift the limits on guesses and SMS. If the realm's own share is full, they refuse.
+            LimitKind::WrongCodes | LimitKind::Sms => realm.id.clone(),
+            LimitKind::Requests | LimitKind::FailureMails => MARKER_REALM.into(),
+        };
         Some(Self { limit, rate, name, charged_to })
     }
 
@@ -126,15 +128,17 @@ impl Counters {
                 Ok(true) => return Ok(true),
                 // Another node took the slot first.
                 Ok(false) => {}
-                // Prevents mail flooding and SMS pumping by a caller who has filled the markers' capacity first.
-                Err(Error::Busy) if counter.limit.is_for_failure_mails() || counter.limit.is_for_sms() => {
-                    return Ok(false);
-                }
-                // The result of a guess that could not be counted must not be disclosed.
-                Err(Error::Busy) if counter.limit.is_for_wrong_codes() => return Err(Error::Busy),
                 Err(Error::Busy) => {
-                    note_uncounted(counter.limit, "state_full");
-                    return Ok(true);
+                    return match counter.limit.definition().kind {
+                        // Prevents mail flooding and SMS pumping by a caller who has filled the markers' capacity first.
+                        LimitKind::FailureMails | LimitKind::Sms => Ok(false),
+                        // The result of a guess that could not be counted must not be disclosed.
+                        LimitKind::WrongCodes => Err(Error::Busy),
+                        LimitKind::Requests => {
+                            note_uncounted(counter.limit, "state_full");
+                            Ok(true)
+                        }
+                    };
                 }
                 Err(error) => return Err(error),
             }
@@ -156,7 +160,7 @@ impl Counters {
     /// A limit that is only per user needs no budget: the number of users bounds its writes.
     fn may_write(&self, limit: Limit, now: UnixMs) -> bool {
         let mut budgets = self.budgets.lock().unwrap_or_else(PoisonError::into_inner);
-        !limit.is_per_address() || budgets.entry(limit).or_default().spend(now)
+        !limit.definition().scope.is_per_address() || budgets.entry(limit).or_default().spend(now)
     }
 }
 

@@ -79,100 +79,202 @@ impl Limit {
 
     /// Its name in attributes, events and metrics.
     pub(super) fn name(self) -> &'static str {
+        self.definition().name
+    }
+
+    /// Returns everything that sets this limit apart from the others.
+    ///
+    /// The windows for requested emails equal the default lifespan of a link: a refused user has a valid link already.
+    pub(super) fn definition(self) -> LimitDefinition {
         match self {
-            Self::FailedLogins => "failedLoginsPerAddress",
-            Self::WrongClientSecrets => "wrongClientSecretsPerAddress",
-            Self::Registrations => "registrationsPerAddress",
-            Self::AddressMails => "mailsPerAddress",
-            Self::UserMails => "mailsPerUser",
-            Self::UserMailsFromAddress => "mailsPerUserAndAddress",
-            Self::WrongEmailCodes => "wrongEmailCodesPerUser",
-            Self::WrongOtps => "wrongOtpsPerUser",
-            Self::UserFailureMails => "failureMailsPerUser",
-            Self::RealmFailureMails => "failureMailsPerRealm",
-            Self::UserChangeMails => "changeMailsPerUser",
-            Self::UserSms => "smsPerUser",
-            Self::NumberSms => "smsPerNumber",
-            Self::AddressSms => "smsPerAddress",
-            Self::RealmSms => "smsPerRealm",
-            Self::WrongSmsCodes => "wrongSmsCodesPerUser",
-            Self::OrganizationInvitations => "invitationsPerOrganization",
-            Self::OrganizationChanges => "changesPerOrganization",
+            Self::FailedLogins => LimitDefinition {
+                name: "failedLoginsPerAddress",
+                default_rate: Rate::per_minutes(200, 3),
+                scope: CounterScope::Address,
+                networks: Networks::Unshared,
+                kind: LimitKind::Requests,
+            },
+            Self::WrongClientSecrets => LimitDefinition {
+                name: "wrongClientSecretsPerAddress",
+                default_rate: Rate::per_minutes(200, 3),
+                scope: CounterScope::Address,
+                networks: Networks::Unshared,
+                kind: LimitKind::Requests,
+            },
+            Self::Registrations => LimitDefinition {
+                name: "registrationsPerAddress",
+                default_rate: Rate::per_minutes(200, 10),
+                scope: CounterScope::Address,
+                networks: Networks::Unshared,
+                kind: LimitKind::Requests,
+            },
+            Self::AddressMails => LimitDefinition {
+                name: "mailsPerAddress",
+                default_rate: Rate::per_minutes(100, 5),
+                scope: CounterScope::Address,
+                networks: Networks::Unshared,
+                kind: LimitKind::Requests,
+            },
+            Self::UserMails => LimitDefinition {
+                name: "mailsPerUser",
+                default_rate: Rate::per_minutes(10, 5),
+                scope: CounterScope::User,
+                networks: Networks::NotExempt,
+                kind: LimitKind::Requests,
+            },
+            Self::UserMailsFromAddress => LimitDefinition {
+                name: "mailsPerUserAndAddress",
+                default_rate: Rate::per_minutes(5, 5),
+                scope: CounterScope::UserAndAddress,
+                networks: Networks::Unshared,
+                kind: LimitKind::Requests,
+            },
+            Self::WrongEmailCodes => LimitDefinition {
+                name: "wrongEmailCodesPerUser",
+                default_rate: Rate::per_minutes(10, 60),
+                scope: CounterScope::User,
+                networks: Networks::Every,
+                kind: LimitKind::WrongCodes,
+            },
+            Self::WrongOtps => LimitDefinition {
+                name: "wrongOtpsPerUser",
+                default_rate: Rate::per_minutes(10, 60),
+                scope: CounterScope::User,
+                networks: Networks::Every,
+                kind: LimitKind::WrongCodes,
+            },
+            Self::UserFailureMails => LimitDefinition {
+                name: "failureMailsPerUser",
+                default_rate: Rate::per_minutes(1, 60),
+                scope: CounterScope::User,
+                networks: Networks::Every,
+                kind: LimitKind::FailureMails,
+            },
+            Self::RealmFailureMails => LimitDefinition {
+                name: "failureMailsPerRealm",
+                default_rate: Rate::per_minutes(200, 60),
+                scope: CounterScope::Realm,
+                networks: Networks::Every,
+                kind: LimitKind::FailureMails,
+            },
+            Self::UserChangeMails => LimitDefinition {
+                name: "changeMailsPerUser",
+                default_rate: Rate::per_minutes(10, 60),
+                scope: CounterScope::User,
+                networks: Networks::Every,
+                kind: LimitKind::Requests,
+            },
+            Self::UserSms => LimitDefinition {
+                name: "smsPerUser",
+                default_rate: Rate::per_minutes(10, 60),
+                scope: CounterScope::User,
+                networks: Networks::Every,
+                kind: LimitKind::Sms,
+            },
+            Self::NumberSms => LimitDefinition {
+                name: "smsPerNumber",
+                default_rate: Rate::per_minutes(10, 60),
+                scope: CounterScope::Realm,
+                networks: Networks::Every,
+                kind: LimitKind::Sms,
+            },
+            Self::AddressSms => LimitDefinition {
+                name: "smsPerAddress",
+                default_rate: Rate::per_minutes(50, 60),
+                scope: CounterScope::Address,
+                networks: Networks::Unshared,
+                kind: LimitKind::Sms,
+            },
+            Self::RealmSms => LimitDefinition {
+                name: "smsPerRealm",
+                default_rate: Rate::per_minutes(500, 60),
+                scope: CounterScope::Realm,
+                networks: Networks::Every,
+                kind: LimitKind::Sms,
+            },
+            Self::WrongSmsCodes => LimitDefinition {
+                name: "wrongSmsCodesPerUser",
+                default_rate: Rate::per_minutes(10, 60),
+                scope: CounterScope::User,
+                networks: Networks::Every,
+                kind: LimitKind::Sms,
+            },
+            Self::OrganizationInvitations => LimitDefinition {
+                name: "invitationsPerOrganization",
+                default_rate: Rate::per_minutes(100, 60),
+                scope: CounterScope::Realm,
+                networks: Networks::Every,
+                kind: LimitKind::Requests,
+            },
+            Self::OrganizationChanges => LimitDefinition {
+                name: "changesPerOrganization",
+                default_rate: Rate::per_minutes(500, 60),
+                scope: CounterScope::Realm,
+                networks: Networks::Every,
+                kind: LimitKind::Requests,
+            },
+        }
+    }
+}
+
+/// The properties of a [`Limit`].
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LimitDefinition {
+    name: &'static str,
+    default_rate: Rate,
+    pub(super) scope: CounterScope,
+    networks: Networks,
+    pub(super) kind: LimitKind,
+}
+
+/// What has a counter of its own. A caller may divide it further, by client, phone number or organization.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum CounterScope {
+    Realm,
+    /// The client IP address.
+    Address,
+    /// The user who signs in, or who receives the message.
+    User,
+    UserAndAddress,
+}
+
+impl CounterScope {
+    pub(super) fn is_per_address(self) -> bool {
+        match self {
+            Self::Address | Self::UserAndAddress => true,
+            Self::Realm | Self::User => false,
         }
     }
 
-    /// The windows for requested emails equal the default lifespan of a link: a refused user has a valid link already.
-    fn default_rate(self) -> Rate {
-        let (count, minutes) = match self {
-            Self::FailedLogins | Self::WrongClientSecrets => (200, 3),
-            Self::Registrations => (200, 10),
-            Self::AddressMails => (100, 5),
-            Self::UserMails => (10, 5),
-            Self::UserMailsFromAddress => (5, 5),
-            Self::WrongEmailCodes
-            | Self::WrongOtps
-            | Self::UserChangeMails
-            | Self::WrongSmsCodes
-            | Self::UserSms
-            | Self::NumberSms => (10, 60),
-            Self::AddressSms => (50, 60),
-            Self::RealmSms | Self::OrganizationChanges => (500, 60),
-            Self::OrganizationInvitations => (100, 60),
-            Self::UserFailureMails => (1, 60),
-            Self::RealmFailureMails => (200, 60),
-        };
-        Rate { count, window: DurationMs::from_secs(minutes * 60) }
-    }
-
-    /// Whether each client IP address has its own counter.
-    pub(super) fn is_per_address(self) -> bool {
-        self != Self::UserMails && !self.applies_on_every_network()
-    }
-
-    fn applies_on_every_network(self) -> bool {
-        matches!(
-            self,
-            Self::WrongEmailCodes
-                | Self::WrongOtps
-                | Self::UserChangeMails
-                | Self::OrganizationInvitations
-                | Self::OrganizationChanges
-        ) || self.is_for_failure_mails()
-            || (self.is_for_sms() && self != Self::AddressSms)
-    }
-
-    /// Whether it counts guesses at a short code.
-    pub(super) fn is_for_wrong_codes(self) -> bool {
-        matches!(self, Self::WrongEmailCodes | Self::WrongSmsCodes | Self::WrongOtps)
-    }
-
-    /// Whether it counts codes by SMS, which only authenticated users can cause.
-    pub(super) fn is_for_sms(self) -> bool {
-        matches!(
-            self,
-            Self::UserSms | Self::NumberSms | Self::AddressSms | Self::RealmSms | Self::WrongSmsCodes
-        )
-    }
-
-    /// Whether it counts emails that their recipient did not cause.
-    pub(super) fn is_for_failure_mails(self) -> bool {
-        matches!(self, Self::UserFailureMails | Self::RealmFailureMails)
-    }
-
-    /// Whether each recipient has its own counter.
     pub(super) fn is_per_user(self) -> bool {
-        matches!(
-            self,
-            Self::UserMails
-                | Self::UserMailsFromAddress
-                | Self::WrongEmailCodes
-                | Self::WrongOtps
-                | Self::UserFailureMails
-                | Self::UserChangeMails
-                | Self::UserSms
-                | Self::WrongSmsCodes
-        )
+        match self {
+            Self::User | Self::UserAndAddress => true,
+            Self::Realm | Self::Address => false,
+        }
     }
+}
+
+/// The networks whose requests a limit applies to.
+#[derive(Clone, Copy, Debug)]
+enum Networks {
+    Every,
+    /// All but the [`EXEMPT`] ones.
+    NotExempt,
+    /// All but the [`EXEMPT`] and the [`SHARED`] ones.
+    Unshared,
+}
+
+/// What a limit counts. It decides whose share of the replicated state the counters take, and what happens when that is full.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum LimitKind {
+    /// Logins, registrations, changes and their emails.
+    Requests,
+    /// Emails that their recipient did not cause.
+    FailureMails,
+    /// Guesses at an emailed code or an OTP.
+    WrongCodes,
+    /// Codes by SMS and guesses at them, which only authenticated users can cause.
+    Sms,
 }
 
 /// At most `count` in any period of length `window`.
@@ -183,6 +285,10 @@ pub(super) struct Rate {
 }
 
 impl Rate {
+    fn per_minutes(count: u16, minutes: i64) -> Self {
+        Self { count, window: DurationMs::from_secs(minutes * 60) }
+    }
+
     /// Parses a rate such as `200/3m`.
     fn parse(text: &str) -> Option<Self> {
         let (count, window) = text.split_once('/')?;
@@ -203,15 +309,22 @@ pub(super) fn rate(realm: &Realm, limit: Limit, ip: IpAddr) -> Option<Rate> {
         let networks = attribute(realm, name).and_then(parse_networks)?;
         Some(networks.iter().any(|network| network.contains(ip)))
     };
-    if !limit.applies_on_every_network() && is_in(EXEMPT).unwrap_or_else(|| ip.is_loopback()) {
+    let is_exempt = || is_in(EXEMPT).unwrap_or_else(|| ip.is_loopback());
+    let is_shared = || is_in(SHARED).unwrap_or_else(|| network::is_private(ip));
+
+    let definition = limit.definition();
+    let applies = match definition.networks {
+        Networks::Every => true,
+        Networks::NotExempt => !is_exempt(),
+        Networks::Unshared => !is_exempt() && !is_shared(),
+    };
+    if !applies {
         return None;
     }
-    if limit.is_per_address() && is_in(SHARED).unwrap_or_else(|| network::is_private(ip)) {
-        return None;
-    }
-    match attribute(realm, limit.name()) {
+
+    match attribute(realm, definition.name) {
         Some("off") => None,
-        text => Some(text.and_then(Rate::parse).unwrap_or_else(|| limit.default_rate())),
+        text => Some(text.and_then(Rate::parse).unwrap_or(definition.default_rate)),
     }
 }
 
@@ -285,6 +398,31 @@ mod tests {
 
         let found = rate(&realm, Limit::FailedLogins, IpAddr::from([192, 0, 2, 1]));
 
-        assert_eq!(found, Some(Limit::FailedLogins.default_rate()));
+        assert_eq!(found, Some(Limit::FailedLogins.definition().default_rate));
+    }
+
+    #[test]
+    fn shared_network_lifts_exactly_the_limits_per_address() {
+        let realm = Realm::default();
+        for limit in Limit::ALL {
+            let is_lifted = rate(&realm, limit, IpAddr::from([10, 0, 0, 1])).is_none();
+
+            assert_eq!(is_lifted, limit.name().ends_with("Address"), "{limit:?}");
+            assert_eq!(is_lifted, limit.definition().scope.is_per_address(), "{limit:?}");
+        }
+    }
+
+    #[test]
+    fn exempt_network_lifts_the_limits_per_address_and_that_on_requested_emails() {
+        let realm = Realm::default();
+        for limit in Limit::ALL {
+            let is_lifted = rate(&realm, limit, IpAddr::from([127, 0, 0, 1])).is_none();
+
+            assert_eq!(
+                is_lifted,
+                limit.name().ends_with("Address") || limit == Limit::UserMails,
+                "{limit:?}"
+            );
+        }
     }
 }
