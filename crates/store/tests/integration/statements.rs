@@ -1,7 +1,7 @@
 //! Lints, prepares and runs every statement on every database.
 
-use keyraft_store::{keycloak, migrate, statements};
-use sqlx::{Connection, Executor, PgConnection, SqliteConnection, Statement, TypeInfo};
+use keyraft_store::{Sql, keycloak, migrate, statements};
+use sqlx::{Column, Connection, Executor, PgConnection, SqliteConnection, Statement, TypeInfo};
 
 use crate::{fault_proxy::uncast_columns, support};
 
@@ -105,7 +105,19 @@ async fn every_statement_prepares_on_sqlite() {
     let mut connection = SqliteConnection::connect(&fresh.url).await.expect("connects");
     for sql in statements().into_iter().filter(|sql| !is_of_postgres(sql.name)) {
         let prepared = (&mut connection).prepare(sqlx::SqlStr::from_static(sql.text)).await;
-        assert!(prepared.is_ok(), "{}: {:?}", sql.name, prepared.err());
+        let prepared = prepared.unwrap_or_else(|error| panic!("{}: {error}", sql.name));
+        assert_column_names(sql, prepared.columns());
+    }
+}
+
+/// Checks that a database names a statement's columns as the compiler does when it checks the reads of its rows.
+fn assert_column_names(sql: Sql, reported: &[impl Column]) {
+    let expected = sql.column_names();
+    assert_eq!(reported.len(), expected.len(), "{}", sql.name);
+    for (column, name) in reported.iter().zip(expected) {
+        if let Some(name) = name {
+            assert_eq!(column.name(), name, "{}", sql.name);
+        }
     }
 }
 
@@ -122,6 +134,7 @@ async fn every_statement_prepares_and_runs_on_a_server() {
                 continue;
             }
         };
+        assert_column_names(sql, prepared.columns());
         let types = prepared.parameters().map(|types| types.left().map_or_default(<[_]>::to_vec));
         let mut query = sqlx::query(sql.text);
         // A multi-row statement must not have the same key twice.
