@@ -3,31 +3,8 @@
 
 const { own, unsupported } = require("./object.cjs");
 
-/** The patterns with which scripts strip accents after `Normalizer.normalize`. @type {Record<string, string>} */
-const IDIOMS = {
-  "\\p{M}": "\\p{M}",
-  "\\p{M}+": "\\p{M}+",
-  "\\p{InCombiningDiacriticalMarks}": "[\\u0300-\\u036f]",
-  "\\p{InCombiningDiacriticalMarks}+": "[\\u0300-\\u036f]+",
-  "[^\\p{ASCII}]": "[^\\0-\\x7f]",
-};
-
-/**
- * Compiles a Java pattern, unless it has a part that JavaScript would read differently.
- * @type {(pattern: string, flags: string, isWhole?: boolean) => RegExp}
- */
-function compile(pattern, flags, isWhole) {
-  const [prefix = "", inline = ""] = /^\(\?([is]+)\)/.exec(pattern) ?? [];
-  if (Object.hasOwn(IDIOMS, pattern) && !isWhole) return new RegExp(IDIOMS[pattern], `${flags}u`);
-  const body = pattern.slice(prefix.length);
-  const rest = body.replace(/\\(?:[^A-Za-z]|[bBdDfnrsStuwW]|x(?!\{))/g, "_");
-  if (/\\|\[\^?\]|\[[^\]]*(?:\[|&&)/.test(rest)) unsupported(`The pattern ${pattern}`);
-  try {
-    return new RegExp(isWhole ? `^(?:${body})$` : body, flags + inline);
-  } catch {
-    return unsupported(`The pattern ${pattern}`);
-  }
-}
+/** Most scripts use no pattern, so its translator is loaded on demand. @type {typeof import("./pattern.cjs").compile} */
+const compile = (pattern, flags, isWhole) => require("./pattern.cjs").compile(pattern, flags, isWhole);
 
 /** @type {(text: string, pattern: string | RegExp, replacement: string, flags: string) => string} */
 function replace(text, pattern, replacement, flags) {
@@ -86,4 +63,4 @@ function method(name) {
   };
 }
 
-module.exports = { compile, method, replace };
+module.exports = { method, replace };

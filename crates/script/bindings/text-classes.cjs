@@ -2,7 +2,8 @@
 /** @import { Classes, Dynamic } from "./types" */
 
 const { dataOf, javaObject, unsupported } = require("./object.cjs");
-const { compile, replace } = require("./string.cjs");
+const { compile } = require("./pattern.cjs");
+const { replace } = require("./string.cjs");
 const { exception, illegalArgument, required } = require("./exception.cjs");
 
 /** @type {Record<string, string>} */
@@ -29,8 +30,12 @@ function matcher(source, text) {
   function run(pattern, start) {
     pattern.lastIndex = start;
     match = pattern.exec(text);
-    if (match) from = match.index + (match[0].length || 1);
-    return match !== null;
+    if (!match) return false;
+
+    // After an empty match, the next search skips a whole character. It would otherwise back up within a surrogate pair.
+    const characterLength = (text.codePointAt(match.index) ?? 0) > 0xffff ? 2 : 1;
+    from = match.index + (match[0].length || characterLength);
+    return true;
   }
   const found = () => {
     if (!match) throw exception("java.lang.IllegalStateException", "No match found");
@@ -44,7 +49,7 @@ function matcher(source, text) {
       const groups = typeof which === "string" ? (found().groups ?? {}) : found();
       return Object.hasOwn(groups, which ?? 0) ? Reflect.get(groups, which ?? 0) : illegalArgument(`No group ${which}`);
     },
-    groupCount: () => (new RegExp(`${search.source}|`).exec("")?.length ?? 1) - 1,
+    groupCount: () => (new RegExp(`${search.source}|`, "u").exec("")?.length ?? 1) - 1,
     start: () => found().index,
     end: () => found().index + found()[0].length,
     replaceAll: (replacement) => replace(text, source, replacement, "g"),
@@ -80,7 +85,7 @@ const CLASSES = {
       compile: (source, flags) => pattern(String(required(source)), flags ?? 0),
       matches: (source, text) => matcher(source, String(required(text))).matches(),
       // Java writes `\Q…\E`, which means the same.
-      quote: (text) => String(required(text)).replace(/[^\w\s]/g, "\\$&"),
+      quote: (text) => String(required(text)).replace(/[^\w\s]/gu, "\\$&"),
     },
   }),
 };

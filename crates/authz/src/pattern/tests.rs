@@ -1,6 +1,17 @@
 //! The expected matches are those of `java.util.regex`.
 
+#[path = "../../../../tests/fixtures/java-patterns/cases.rs"]
+mod cases;
+
 use super::*;
+
+#[test]
+fn pattern_matches_as_in_java_or_is_refused() {
+    cases::assert_agrees_with_java("authz", |pattern, text| {
+        let matches = Pattern::new(pattern)?.test(text)?;
+        Some(serde_json::json!({"matches": matches}))
+    });
+}
 
 #[test]
 fn leading_look_aheads_must_all_match() {

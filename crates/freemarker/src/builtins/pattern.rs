@@ -1,9 +1,13 @@
 //! Finds a string or a Java regular expression in a text.
 
+mod dialect;
+
 use std::{borrow::Cow, ops::Range};
 
 use regex_lite::{Regex, RegexBuilder};
+use unicode_normalization::char::is_combining_mark;
 
+use self::dialect::{Anchor, FinalAnchor, LINE_TERMINATORS, Translation};
 use crate::{
     ErrorKind,
     error::Fallible,
@@ -17,14 +21,6 @@ const STATE_BYTES: usize = 32;
 const MAX_GROUPS: usize = 32;
 const MAX_NESTING: u32 = 16;
 
-/// Java's POSIX classes, with their names in the engine.
-#[rustfmt::skip]
-const CLASSES: [(&str, &str); 13] = [
-    ("Lower", "lower"), ("Upper", "upper"), ("ASCII", "ascii"), ("Alpha", "alpha"), ("Digit", "digit"),
-    ("Alnum", "alnum"), ("Punct", "punct"), ("Graph", "graph"), ("Print", "print"), ("Blank", "blank"),
-    ("Cntrl", "cntrl"), ("XDigit", "xdigit"), ("Space", "space"),
-];
-
 /// The byte range of each group of a match. The first is the whole match.
 pub(super) type Groups = Vec<Option<Range<usize>>>;
 
@@ -37,18 +33,28 @@ pub(super) struct Search<'s> {
 
 enum Needle<'s> {
     Literal(Cow<'s, str>),
-    Regex { regex: Regex, work_per_byte: usize },
+    Regex(Compiled),
+}
+
+struct Compiled {
+    regex: Regex,
+    work_per_byte: usize,
+    /// See [`Translation::has_end_marker`].
+    has_end_marker: bool,
+    /// Whether the engine's `^` holds at the end of this text, where Java's never does.
+    has_false_line_start: bool,
 }
 
 impl<'s> Search<'s> {
     /// The flags are FreeMarker's: `r` for a regular expression, `i`, `m`, `s` and `c`.
     pub(super) fn new(text: &'s str, pattern: &'s str, flags: &str, fuel: &'s Fuel) -> Fallible<Self> {
         if flags.contains('r') {
-            return Ok(Self {
-                haystack: text.into(),
-                needle: compile(&translate(pattern, flags, fuel)?, flags, fuel)?,
-                fuel,
-            });
+            let final_anchor = if text.ends_with(LINE_TERMINATORS) {
+                FinalAnchor::BeforeTerminator
+            } else {
+                FinalAnchor::Strict
+            };
+            return Self::of_regex(text, &translate(pattern, flags, final_anchor, fuel)?, fuel);
         }
         let fold =
             |text: &'s str| if flags.contains('i') { Cow::Owned(fold_case(text)) } else { text.into() };
@@ -57,13 +63,33 @@ impl<'s> Search<'s> {
 
     /// A search that finds a regular expression only if it matches the whole text.
     pub(super) fn whole(text: &'s str, pattern: &str, flags: &str, fuel: &'s Fuel) -> Fallible<Self> {
-        let anchored = format!(r"\A(?:{})\z", translate(pattern, flags, fuel)?);
-        Ok(Self { haystack: text.into(), needle: compile(&anchored, flags, fuel)?, fuel })
+        let mut translation = translate(pattern, flags, FinalAnchor::Strict, fuel)?;
+        translation.text = format!(r"\A(?:{})\z", translation.text);
+        Self::of_regex(text, &translation, fuel)
+    }
+
+    fn of_regex(text: &'s str, translation: &Translation, fuel: &'s Fuel) -> Fallible<Self> {
+        let (regex, work_per_byte) = compile(&translation.text, fuel)?;
+        for anchor in &translation.anchors {
+            fuel.spend(text.len())?;
+            if is_placed_differently(*anchor, text) {
+                return Err(misplaced_anchor());
+            }
+        }
+
+        let has_empty_last_line = text.is_empty() || text.ends_with(LINE_TERMINATORS);
+        let compiled = Compiled {
+            regex,
+            work_per_byte,
+            has_end_marker: translation.has_end_marker,
+            has_false_line_start: has_empty_last_line && translation.anchors.contains(&Anchor::LineStart),
+        };
+        Ok(Self { haystack: text.into(), needle: Needle::Regex(compiled), fuel })
     }
 
     pub(super) fn regex(&self) -> Option<&Regex> {
         match &self.needle {
-            Needle::Regex { regex, .. } => Some(regex),
+            Needle::Regex(compiled) => Some(&compiled.regex),
             Needle::Literal(_) => None,
         }
     }
@@ -75,15 +101,10 @@ impl<'s> Search<'s> {
             Needle::Literal(needle) => {
                 rest.find(&**needle).map(|offset| Found::literal(start + offset, needle))
             }
-            Needle::Regex { regex, work_per_byte } => {
+            Needle::Regex(compiled) => {
                 // Even a match nearby may need a look at all of the rest.
-                self.fuel.spend((rest.len() + STEP_WORK).saturating_mul(*work_per_byte))?;
-                let mut locations = regex.capture_locations();
-                regex.captures_read_at(&mut locations, &self.haystack, start).map(|whole| {
-                    let groups =
-                        (0..locations.len()).map(|group| locations.get(group).map(|(start, end)| start..end));
-                    Found { range: whole.range(), groups: groups.collect() }
-                })
+                self.fuel.spend((rest.len() + STEP_WORK).saturating_mul(compiled.work_per_byte))?;
+                compiled.find_from(&self.haystack, start)?
             }
         })
     }
@@ -119,6 +140,39 @@ impl<'s> Search<'s> {
     }
 }
 
+impl Compiled {
+    fn find_from(&self, text: &str, start: usize) -> Fallible<Option<Found>> {
+        let mut locations = self.regex.capture_locations();
+        let Some(whole) = self.regex.captures_read_at(&mut locations, text, start) else { return Ok(None) };
+        let mut range = whole.range();
+        let mut groups: Groups =
+            (0..locations.len()).map(|group| locations.get(group).map(|(start, end)| start..end)).collect();
+
+        if self.has_end_marker
+            && let Some(marker) = groups.pop().flatten()
+        {
+            range.end = marker.start;
+            groups[0] = Some(range.clone());
+        }
+        // Only a match that reaches the end of the text can have relied on a `^` there.
+        if self.has_false_line_start && range.end == text.len() {
+            return Err(misplaced_anchor());
+        }
+        Ok(Some(Found { range, groups }))
+    }
+}
+
+/// Whether Java may place an anchor elsewhere in this text than the engine does.
+fn is_placed_differently(anchor: Anchor, text: &str) -> bool {
+    match anchor {
+        Anchor::InnerEnd => text.ends_with(LINE_TERMINATORS),
+        // The engine's lines end only with `\r` and `\n`.
+        Anchor::LineStart | Anchor::LineEnd => text.contains(['\u{85}', '\u{2028}', '\u{2029}']),
+        // Java counts a combining mark as part of the word before it.
+        Anchor::WordBoundary => text.contains(is_combining_mark),
+    }
+}
+
 pub(super) struct Found {
     pub(super) range: Range<usize>,
     /// Empty unless the pattern is a regular expression.
@@ -139,22 +193,17 @@ fn fold_case(text: &str) -> String {
     text.chars().map(|character| fold(character).unwrap_or(character)).collect()
 }
 
-fn compile(pattern: &str, flags: &str, fuel: &Fuel) -> Fallible<Needle<'static>> {
+/// Returns the expression with the work that it takes for each byte of a text.
+fn compile(pattern: &str, fuel: &Fuel) -> Fallible<(Regex, usize)> {
     let mut builder = RegexBuilder::new(pattern);
-    builder
-        .case_insensitive(flags.contains('i'))
-        .multi_line(flags.contains('m'))
-        .ignore_whitespace(flags.contains('c'))
-        .crlf(true)
-        .dot_matches_new_line(flags.contains('s'))
-        .nest_limit(MAX_NESTING);
+    builder.nest_limit(MAX_NESTING);
     for size in SIZES {
         fuel.spend(size + pattern.len().saturating_mul(STEP_WORK))?;
         if let Ok(regex) = builder.size_limit(size).build()
             && regex.captures_len() <= MAX_GROUPS
         {
             let work_per_byte = size / STATE_BYTES * regex.captures_len().div_ceil(4);
-            return Ok(Needle::Regex { regex, work_per_byte });
+            return Ok((regex, work_per_byte));
         }
     }
     Err(unsupported())
@@ -165,46 +214,11 @@ fn unsupported() -> Box<crate::Error> {
     ErrorKind::Unsupported.error("invalid, unsupported or too large regular expression")
 }
 
-/// Rewrites what the engine lacks or reads differently from Java.
-fn translate(pattern: &str, flags: &str, fuel: &Fuel) -> Fallible<String> {
+fn misplaced_anchor() -> Box<crate::Error> {
+    ErrorKind::Unsupported.error("an anchor of the regular expression is not supported in this text")
+}
+
+fn translate(pattern: &str, flags: &str, final_anchor: FinalAnchor, fuel: &Fuel) -> Fallible<Translation> {
     fuel.spend_steps(pattern.len())?;
-    let quote = |character: char| format!(r"\x{{{:X}}}", u32::from(character));
-    let mut translated = String::new();
-    let mut is_in_class = false;
-    let mut characters = pattern.chars();
-    while let Some(character) = characters.next() {
-        let rest = characters.as_str();
-        match character {
-            '\\' => match characters.next().ok_or_else(unsupported)? {
-                'Q' => {
-                    let (quoted, after) = rest[1..].split_once(r"\E").unwrap_or((&rest[1..], ""));
-                    translated.extend(quoted.chars().map(quote));
-                    characters = after.chars();
-                }
-                letter @ ('p' | 'P') => {
-                    let (name, after) = rest[1..].split_once('}').ok_or_else(unsupported)?;
-                    let known = CLASSES.iter().find(|(known, _)| name.strip_prefix('{') == Some(known));
-                    let (_, class) = known.ok_or_else(unsupported)?;
-                    let negation = if letter == 'P' { "^" } else { "" };
-                    let class = format!("[:{negation}{class}:]");
-                    translated.extend(if is_in_class { ["", &class, ""] } else { ["[", &class, "]"] });
-                    characters = after.chars();
-                }
-                escaped if escaped.is_ascii_alphanumeric() => translated.extend(['\\', escaped]),
-                escaped => translated.push_str(&quote(escaped)),
-            },
-            // The engine would take a possessive quantifier for a repeated one.
-            '*' | '+' | '?' | '}' if !is_in_class && rest.starts_with('+') => return Err(unsupported()),
-            '[' | ']' => {
-                is_in_class = character == '[';
-                translated.push(character);
-            }
-            _ => translated.push(character),
-        }
-    }
-    if flags.contains('c') {
-        // Ends a comment that the pattern may end with.
-        translated.push('\n');
-    }
-    Ok(translated)
+    dialect::translate(pattern, flags, final_anchor).ok_or_else(unsupported)
 }

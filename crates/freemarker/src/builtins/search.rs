@@ -117,7 +117,7 @@ fn replace(call: &Call<'_>) -> Fallible<Value> {
         call.spend(replacement.weight())?;
         replaced.push_slice(text, start..found.range.start);
         if let Some(regex) = search.regex() {
-            for part in replacement_parts(&replacement, regex)? {
+            for part in replacement_parts(&replacement, regex, found.groups.len())? {
                 let part = match part {
                     Replacement::Literal(bytes) => replacement.slice(bytes),
                     Replacement::Group(group) => text.slice(found.groups[group].clone().unwrap_or_default()),
@@ -140,7 +140,11 @@ enum Replacement {
 }
 
 /// Parses the `$1`, `${name}` and `\x` of Java's `Matcher.replaceAll`.
-fn replacement_parts(replacement: &Text, regex: &regex_lite::Regex) -> Fallible<Vec<Replacement>> {
+fn replacement_parts(
+    replacement: &Text,
+    regex: &regex_lite::Regex,
+    group_count: usize,
+) -> Fallible<Vec<Replacement>> {
     let malformed =
         || invalid("the replacement has a stray `\\` or `$`, or names a group that does not exist");
     let whole = replacement.as_str();
@@ -163,7 +167,7 @@ fn replacement_parts(replacement: &Text, regex: &regex_lite::Regex) -> Fallible<
             // A second digit belongs to the number only if that group exists.
             None => [2, 1].into_iter().find_map(|digits| {
                 let number = rest.get(..digits).filter(|number| !number.starts_with('+'))?;
-                number.parse().ok().filter(|group| *group < regex.captures_len()).map(|group| (group, digits))
+                number.parse().ok().filter(|group| *group < group_count).map(|group| (group, digits))
             }),
         };
         let (group, len) = reference.ok_or_else(malformed)?;

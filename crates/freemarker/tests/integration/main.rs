@@ -5,6 +5,7 @@ mod generator;
 mod host;
 mod limits;
 mod marks;
+mod patterns;
 mod recorded;
 mod reference;
 mod support;

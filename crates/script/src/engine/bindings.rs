@@ -37,6 +37,7 @@ const MODULES: &[(&str, &str)] = modules![
     "map.cjs",
     "number.cjs",
     "object.cjs",
+    "pattern.cjs",
     "policy.cjs",
     "providers.cjs",
     "realm.cjs",

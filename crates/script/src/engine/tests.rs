@@ -4,6 +4,8 @@ use super::*;
 use crate::syntax::to_standard;
 
 mod check;
+#[path = "../../../../tests/fixtures/java-patterns/cases.rs"]
+mod java_patterns;
 
 /// A realm in which no lookup finds anything.
 struct EmptyRealm;
@@ -108,6 +110,32 @@ fn jdk_helpers_agree_with_keycloak() {
     let differences = differences(include_str!("jdk.txt"));
 
     assert!(differences.is_empty(), "{differences}");
+}
+
+#[test]
+fn pattern_matches_as_in_java_or_is_refused() {
+    java_patterns::assert_agrees_with_java("script", |pattern, text| {
+        let source = format!(
+            "var pattern = {}, text = {};
+             JSON.stringify({{matches: text.matches(pattern), marked: text.replaceAll(pattern, '<$0>')}})",
+            json!(pattern),
+            json!(text)
+        );
+        match mapper(&source) {
+            Ok(output) => Some(serde_json::from_str(output.value.as_str().unwrap()).unwrap()),
+            Err(fault) if fault.message.contains("not available") => None,
+            Err(fault) => panic!("{source}: {fault:?}"),
+        }
+    });
+}
+
+#[test]
+fn matcher_and_quote_keep_a_surrogate_pair_together() {
+    let source = "var P = java.util.regex.Pattern, m = P.compile('x*').matcher('😀'), ends = [];
+        while (m.find() && ends.length < 9) ends.push(m.end());
+        ends.join() + ' ' + P.matches(P.quote('😀.'), '😀.')";
+
+    assert_eq!(mapper(source).unwrap().value, "0,2 true");
 }
 
 #[test]
