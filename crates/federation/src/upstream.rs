@@ -1,7 +1,8 @@
 //! The client of upstream OpenID Connect and OAuth 2 providers.
 //!
-//! The `openidconnect` and `oauth2` crates build the requests and verify ID tokens. Signatures are checked by
-//! `keyraft-crypto`, and every request goes through the caller's [`BrokerHost`]. The configuration keys are Keycloak's.
+//! `openidconnect` builds the authentication request and validates ID tokens (`id_token.rs`), and `oauth2` builds the
+//! other requests. Signatures are checked by `keyraft-crypto`, and every request goes through the caller's
+//! [`BrokerHost`]. The configuration keys are Keycloak's.
 
 mod assertions;
 mod authorize;
@@ -12,6 +13,7 @@ mod encrypted;
 mod endpoints;
 mod entra;
 mod external;
+mod id_token;
 mod keys;
 mod kinds;
 mod logout;

@@ -1,8 +1,11 @@
 //! Builds the authorization request.
 
 use keyraft_model::setting::broker_config;
-use oauth2::{CsrfToken, PkceCodeChallenge, PkceCodeVerifier, Scope};
-use openidconnect::{Nonce, core::CoreAuthenticationFlow};
+use oauth2::{AuthUrl, ClientId, CsrfToken, PkceCodeChallenge, PkceCodeVerifier, Scope};
+use openidconnect::{
+    IssuerUrl, JsonWebKeySet, Nonce,
+    core::{CoreAuthenticationFlow, CoreClient},
+};
 
 use super::{
     AuthorizationExchange, AuthorizationRequest, Upstream, UpstreamError, misconfigured, parameter,
@@ -37,7 +40,13 @@ impl<'a> Upstream<'a> {
         // `openidconnect` always sends a nonce.
         let mut url = if self.uses_nonce() {
             let nonce = Nonce::new(request.exchange.nonce.to_owned());
-            let client = self.openid_client(&endpoints)?.disable_openid_scope().set_redirect_uri(redirect);
+            let client_id = ClientId::new(self.settings.client_id()?.to_owned());
+            // This client only builds the URL, so its issuer and keys are not used.
+            let unused_issuer = IssuerUrl::from_url(endpoints.token.clone());
+            let client = CoreClient::new(client_id, unused_issuer, JsonWebKeySet::default())
+                .set_auth_uri(AuthUrl::from_url(endpoints.authorization.clone()))
+                .disable_openid_scope()
+                .set_redirect_uri(redirect);
             let flow = CoreAuthenticationFlow::AuthorizationCode;
             client.authorize_url(flow, || state, || nonce).add_scopes(scopes).url().0
         } else {

@@ -1,4 +1,4 @@
-//! Finds the keys that verify a provider's signatures, and lends them to `openidconnect`.
+//! Finds the keys that verify a provider's signatures.
 
 use std::sync::Arc;
 
@@ -8,11 +8,6 @@ use keyraft_crypto::{
     keys::{Algorithm, VerifyingKey},
 };
 use keyraft_model::{JsonObject, setting::broker_config};
-use openidconnect::{
-    JsonWebKey, JsonWebKeyAlgorithm, JsonWebKeyId, JwsSigningAlgorithm as _, SignatureVerificationError,
-    core::{CoreJsonWebKeyType, CoreJsonWebKeyUse, CoreJwsSigningAlgorithm},
-};
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use url::Url;
 
@@ -147,75 +142,4 @@ pub(super) fn decode<'t>(token: &'t str, what: &str) -> Result<UnverifiedJws<'t>
         return Err(misconfigured(format!("{what} is encrypted (JWE), which is not supported")));
     }
     jose::lenient::decode_unverified(token).map_err(|error| invalid(format!("{what}: {error}")))
-}
-
-/// A provider's keys as the one key that `openidconnect` looks for.
-///
-/// The library refuses a token without `kid` if several keys fit, and a key without an id if the token names one.
-/// Keycloak accepts both, so `keyraft-crypto` chooses among the keys.
-///
-/// It verifies one ID token: the token as received, of which the library reads a reduced copy.
-#[derive(Clone, Serialize, Deserialize)]
-pub(super) struct ProviderKey {
-    id: Option<JsonWebKeyId>,
-    key_type: CoreJsonWebKeyType,
-    #[serde(skip)]
-    keys: Arc<[VerifyingKey]>,
-    #[serde(skip)]
-    token: String,
-}
-
-keyraft_model::redacted_debug!(ProviderKey);
-
-impl ProviderKey {
-    pub(super) fn new(
-        keys: Arc<[VerifyingKey]>,
-        token: &str,
-        kid: Option<&str>,
-        algorithm: &CoreJwsSigningAlgorithm,
-    ) -> Self {
-        let key_type = algorithm.key_type().unwrap_or(CoreJsonWebKeyType::Symmetric);
-        Self { id: kid.map(|kid| JsonWebKeyId::new(kid.to_owned())), key_type, keys, token: token.to_owned() }
-    }
-}
-
-impl JsonWebKey for ProviderKey {
-    type KeyUse = CoreJsonWebKeyUse;
-    type SigningAlgorithm = CoreJwsSigningAlgorithm;
-
-    fn key_id(&self) -> Option<&JsonWebKeyId> {
-        self.id.as_ref()
-    }
-
-    fn key_type(&self) -> &CoreJsonWebKeyType {
-        &self.key_type
-    }
-
-    fn key_use(&self) -> Option<&CoreJsonWebKeyUse> {
-        None
-    }
-
-    fn signing_alg(&self) -> JsonWebKeyAlgorithm<&CoreJwsSigningAlgorithm> {
-        JsonWebKeyAlgorithm::Unspecified
-    }
-
-    /// Returns a key that verifies nothing: as in Keycloak, the client secret does not sign ID tokens.
-    fn new_symmetric(_: Vec<u8>) -> Self {
-        Self { id: None, key_type: CoreJsonWebKeyType::Symmetric, keys: Arc::default(), token: String::new() }
-    }
-
-    fn verify_signature(
-        &self,
-        _: &CoreJwsSigningAlgorithm,
-        _: &[u8],
-        _: &[u8],
-    ) -> Result<(), SignatureVerificationError> {
-        let verified = jose::lenient::verify_inbound(self.keys.iter(), &Algorithm::ASYMMETRIC, &self.token);
-        verified.map(drop).map_err(|error| SignatureVerificationError::CryptoError(error.to_string()))
-    }
-
-    /// Fails, because only the implicit and hybrid flows need `at_hash` and `c_hash`.
-    fn hash_bytes(&self, _: &[u8], _: &CoreJwsSigningAlgorithm) -> Result<Vec<u8>, String> {
-        Err("token hashes are not used in the code flow".to_owned())
-    }
 }

@@ -1,4 +1,4 @@
-//! Calls the token endpoint through the `openidconnect` and `oauth2` crates.
+//! Calls the token endpoint through the `oauth2` crate. OpenID Connect adds nothing to these requests.
 
 use std::{fmt, time::Duration};
 
@@ -7,18 +7,10 @@ use http::{HeaderValue, StatusCode, header};
 use keyraft_crypto::jose;
 use keyraft_model::JsonObject;
 use oauth2::{
-    AccessToken, AsyncHttpClient, AuthUrl, AuthorizationCode, ClientId, CodeTokenRequest, EndpointNotSet,
-    EndpointSet, PkceCodeVerifier, RedirectUrl, RefreshToken, RequestTokenError, Scope,
-    StandardRevocableToken, TokenUrl,
+    AccessToken, AsyncHttpClient, AuthUrl, AuthorizationCode, ClientId, EndpointNotSet, EndpointSet,
+    PkceCodeVerifier, RedirectUrl, RefreshToken, RequestTokenError, Scope, StandardRevocableToken, TokenUrl,
     basic::{
         BasicErrorResponse, BasicRevocationErrorResponse, BasicTokenIntrospectionResponse, BasicTokenType,
-    },
-};
-use openidconnect::{
-    EmptyAdditionalClaims, IssuerUrl, JsonWebKeySet,
-    core::{
-        CoreAuthDisplay, CoreAuthPrompt, CoreGenderClaim, CoreIdToken, CoreJweContentEncryptionAlgorithm,
-        CoreJwsSigningAlgorithm,
     },
 };
 use serde::{Deserialize, Serialize};
@@ -26,8 +18,7 @@ use serde_json::{Value, json};
 
 use super::{
     AuthorizationExchange, HttpRequest, HttpResponse, Upstream, UpstreamError, UrlOrigin,
-    client_auth::Credentials, endpoints::Endpoints, invalid, keys::ProviderKey, misconfigured,
-    openid::reduced_id_token,
+    client_auth::Credentials, endpoints::Endpoints, invalid, misconfigured,
 };
 use crate::identity::Tokens;
 
@@ -35,26 +26,6 @@ use crate::identity::Tokens;
 const MAX_CODE: usize = 16 * 1024;
 
 const WHAT: &str = "the token endpoint";
-
-type OpenIdClient = openidconnect::Client<
-    EmptyAdditionalClaims,
-    CoreAuthDisplay,
-    CoreGenderClaim,
-    CoreJweContentEncryptionAlgorithm,
-    ProviderKey,
-    CoreAuthPrompt,
-    BasicErrorResponse,
-    TokenReply,
-    BasicTokenIntrospectionResponse,
-    StandardRevocableToken,
-    BasicRevocationErrorResponse,
-    EndpointSet,
-    EndpointNotSet,
-    EndpointNotSet,
-    EndpointNotSet,
-    EndpointSet,
-    EndpointNotSet,
->;
 
 type OAuthClient = oauth2::Client<
     BasicErrorResponse,
@@ -69,13 +40,11 @@ type OAuthClient = oauth2::Client<
     EndpointSet,
 >;
 
-/// A successful token response. Unlike the libraries' type, it keeps every member and requires only `access_token`.
+/// A successful token response. Unlike the library's type, it keeps every member and requires only `access_token`.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(try_from = "Tokens", into = "Tokens")]
 pub(super) struct TokenReply {
     access_token: AccessToken,
-    /// The ID token as the library reads it, or the reason why there is none.
-    pub(super) id_token: Result<CoreIdToken, String>,
     pub(super) tokens: Tokens,
 }
 
@@ -86,7 +55,7 @@ pub(super) enum TokenError {
     Failed(UpstreamError),
 }
 
-/// The HTTP client that the libraries call.
+/// The HTTP client that the library calls.
 struct Transport<'a> {
     upstream: Upstream<'a>,
     origin: UrlOrigin,
@@ -127,20 +96,12 @@ impl<'a> Upstream<'a> {
         let Credentials { auth_type, secret, parameters, header } = self.credentials(endpoints)?;
         let code = AuthorizationCode::new(code.to_owned());
         let redirect = redirect_url(exchange)?;
-        let (mut openid, mut oauth);
-        let mut request: CodeTokenRequest<'_, BasicErrorResponse, TokenReply> = if self.kind.is_openid {
-            openid = self.openid_client(endpoints)?.set_auth_type(auth_type).set_redirect_uri(redirect);
-            if let Some(secret) = secret {
-                openid = openid.set_client_secret(secret);
-            }
-            openid.exchange_code(code)
-        } else {
-            oauth = self.oauth_client(endpoints)?.set_auth_type(auth_type).set_redirect_uri(redirect);
-            if let Some(secret) = secret {
-                oauth = oauth.set_client_secret(secret);
-            }
-            oauth.exchange_code(code)
-        };
+        let mut client = self.oauth_client(endpoints)?.set_auth_type(auth_type).set_redirect_uri(redirect);
+        if let Some(secret) = secret {
+            client = client.set_client_secret(secret);
+        }
+
+        let mut request = client.exchange_code(code);
         if self.settings.pkce()?.is_some() {
             request = request.set_pkce_verifier(PkceCodeVerifier::new(exchange.code_verifier.to_owned()));
         }
@@ -149,15 +110,6 @@ impl<'a> Upstream<'a> {
         }
         let transport = self.transport(endpoints, header);
         Ok(request.request_async(&transport).await?)
-    }
-
-    /// Returns a client for requests. Its issuer and keys are not used: each ID token gets a verifier of its own.
-    pub(super) fn openid_client(&self, endpoints: &Endpoints) -> Result<OpenIdClient, UpstreamError> {
-        let client_id = ClientId::new(self.settings.client_id()?.to_owned());
-        let issuer = IssuerUrl::from_url(endpoints.token.clone());
-        Ok(openidconnect::Client::new(client_id, issuer, JsonWebKeySet::default())
-            .set_auth_uri(AuthUrl::from_url(endpoints.authorization.clone()))
-            .set_token_uri(TokenUrl::from_url(endpoints.token.clone())))
     }
 
     pub(super) fn oauth_client(&self, endpoints: &Endpoints) -> Result<OAuthClient, UpstreamError> {
@@ -241,12 +193,7 @@ impl TryFrom<Tokens> for TokenReply {
     fn try_from(tokens: Tokens) -> Result<Self, Self::Error> {
         let access_token =
             tokens.get("access_token").filter(|token| !token.is_empty()).ok_or("no access token")?;
-        let id_token = reduced_id_token(tokens.get("id_token").unwrap_or_default());
-        Ok(Self {
-            access_token: AccessToken::new(access_token.to_owned()),
-            id_token: id_token.map_err(|error| error.chars().take(200).collect()),
-            tokens,
-        })
+        Ok(Self { access_token: AccessToken::new(access_token.to_owned()), tokens })
     }
 }
 
@@ -285,19 +232,6 @@ impl oauth2::TokenResponse for TokenReply {
 
     fn scopes(&self) -> Option<&Vec<Scope>> {
         None
-    }
-}
-
-impl
-    openidconnect::TokenResponse<
-        EmptyAdditionalClaims,
-        CoreGenderClaim,
-        CoreJweContentEncryptionAlgorithm,
-        CoreJwsSigningAlgorithm,
-    > for TokenReply
-{
-    fn id_token(&self) -> Option<&CoreIdToken> {
-        self.id_token.as_ref().ok()
     }
 }
 
