@@ -26,7 +26,7 @@ use keyraft_realm::{error::chain, vault::VaultError};
 use lettre::{
     Address,
     address::Envelope,
-    message::{Mailbox, MultiPart},
+    message::{Mailbox, Mailboxes, MultiPart, header},
 };
 use tracing::Instrument as _;
 
@@ -237,20 +237,27 @@ impl Core {
 fn compose(smtp: &Smtp, message: &MailMessage) -> Result<(Envelope, Vec<u8>), MailError> {
     header("subject", &message.subject)?;
     let to = smtp::address(&message.to, smtp.allows_utf8()).ok_or(MailError::Recipient)?;
+    let sender: Address = smtp.envelope_from().clone();
+    let envelope = Envelope::new(Some(sender), vec![to.clone()]).map_err(|_| MailError::Recipient)?;
+
+    // The builder parses `From` again, and `To` unless it has an envelope. Its parser refuses some domains that
+    // `smtp::address` accepts, so the real `From` is set afterwards.
+    let placeholder = Mailbox::new(None, Address::new_dangerous("sender", "placeholder.invalid"));
     let id = format!("<{}@{}>", keyraft_crypto::random::uuid(), smtp.from().email.domain());
     let mut builder = lettre::Message::builder()
-        .from(smtp.from().clone())
-        .to(Mailbox::new(None, to.clone()))
+        .envelope(envelope.clone())
+        .from(placeholder)
+        .to(Mailbox::new(None, to))
         .message_id(Some(id))
         .subject(&message.subject);
     if let Some(reply_to) = smtp.reply_to() {
         builder = builder.reply_to(reply_to.clone());
     }
+
     let body = MultiPart::alternative_plain_html(message.text.clone(), message.html.clone());
-    let formatted = builder.multipart(body).map_err(|_| MailError::Recipient)?.formatted();
-    let sender: Address = smtp.envelope_from().clone();
-    let envelope = Envelope::new(Some(sender), vec![to]).map_err(|_| MailError::Recipient)?;
-    Ok((envelope, formatted))
+    let mut composed = builder.multipart(body).map_err(|_| MailError::Recipient)?;
+    composed.headers_mut().set(header::From::from(Mailboxes::from(smtp.from().clone())));
+    Ok((envelope, composed.formatted()))
 }
 
 /// Rejects a value that would allow header injection (CWE-93).

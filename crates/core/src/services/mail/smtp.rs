@@ -1,7 +1,5 @@
 //! Parses and validates a realm's `smtpServer` settings.
 
-use std::str::FromStr as _;
-
 use keyraft_crypto::Secret;
 use keyraft_model::{Attributes, HasSettings as _, RealmId, setting::smtp_config};
 use lettre::{
@@ -232,5 +230,8 @@ pub(super) fn address(text: &str, allows_utf8: bool) -> Option<Address> {
         Ok(url::Host::Domain(ascii)) => ascii,
         Ok(url::Host::Ipv4(_) | url::Host::Ipv6(_)) | Err(_) => return None,
     };
-    Address::from_str(&format!("{local}@{domain}")).ok()
+
+    // lettre refuses an underscore, which DNS allows and some internal domains have, so it validates a hyphen instead.
+    Address::new(local, domain.replace('_', "-")).ok()?;
+    Some(Address::new_dangerous(local, domain))
 }

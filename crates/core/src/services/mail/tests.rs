@@ -111,6 +111,23 @@ fn mail_domain_is_converted_to_ascii_and_a_utf8_local_part_needs_the_setting() {
     assert_eq!(out("nobody", true), None);
 }
 
+#[test]
+fn mail_domain_may_have_an_underscore_inside_a_label() {
+    let pairs = [("from", "door@my_site.example"), ("replyTo", "help@my_site.example")];
+    let smtp = Smtp::of(&settings(&pairs)).expect("settings");
+    let message = MailMessage { to: "alice@branch_1.example".into(), ..message("hello") };
+
+    let (envelope, bytes) = compose(&smtp, &message).expect("composed");
+
+    let mail = String::from_utf8(bytes).expect("mail is text");
+    assert_eq!(envelope.to()[0].to_string(), "alice@branch_1.example");
+    assert!(mail.starts_with("From: door@my_site.example\r\nTo: alice@branch_1.example\r\n"), "{mail}");
+    assert!(mail.contains("Reply-To: help@my_site.example\r\n"), "{mail}");
+    for refused in ["a@_b.example", "a@b_.example", "a@b_c!d.example", "a\r\nDATA@b_c.example"] {
+        assert_eq!(smtp::address(refused, true), None, "{refused}");
+    }
+}
+
 #[tokio::test]
 async fn unreachable_smtp_server_fails_without_hanging() {
     let smtp = Smtp::of(&settings(&[("port", "1")])).expect("settings");
