@@ -11,7 +11,9 @@ use keyraft_core::{ClientView, RealmView, auth::conditional_otp::HeaderLines};
 use keyraft_model::RefusalReason;
 use keyraft_web::{CookieJar, Fields, Locales, RequestId, RequestOrigin, failure};
 
-use crate::{Login, authenticators::spnego, custom_steps::script::input::ScriptRequest, protocol::BrowserContext};
+use crate::{
+    Login, authenticators::spnego, custom_steps::script::input::ScriptRequest, protocol::BrowserContext,
+};
 
 /// A request below `/realms/{realm}`. An unknown realm is rejected before any handler runs.
 #[derive(Clone)]
@@ -101,9 +103,13 @@ impl<S: AsRef<Login> + Send + Sync> FromRequestParts<S> for RealmRequest {
         let path = RawPathParams::from_request_parts(parts, state).await.ok();
         let name = path.as_ref().and_then(|path| path.iter().find(|(name, _)| *name == "realm"));
         let found = match name {
-            Some((_, name)) => {
-                state.as_ref().services().core.realm(name).await.map_err(|error| unavailable(&error, parts, id))?
-            }
+            Some((_, name)) => state
+                .as_ref()
+                .services()
+                .core
+                .realm(name)
+                .await
+                .map_err(|error| unavailable(&error, parts, id))?,
             None => None,
         };
         let realm = found
