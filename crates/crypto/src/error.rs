@@ -88,4 +88,7 @@ pub enum Error {
     /// A sealed value that was modified or belongs to another context.
     #[error("seal is broken")]
     SealBroken,
+    /// A sealed value that opened, but is not of the expected type.
+    #[error("sealed value cannot be decoded")]
+    SealUndecodable,
 }

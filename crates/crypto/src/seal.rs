@@ -1,13 +1,16 @@
 //! Seals data with AES-256-GCM under keys that are identified by id.
 //!
 //! [`MasterKeys`] come from the configuration and wrap [`DataKey`]s, which seal data that is stored or sent to
-//! browsers. A data key derives subkeys per purpose and context, so that a value sealed for one context never opens in
-//! another. The text form is `v1.<key id>.<base64url(nonce, ciphertext, tag)>`. The binary form for cookies is a
-//! version byte, nonce, ciphertext and tag (41 bytes more than the plaintext).
+//! browsers. A data key derives subkeys per [`KeyPurpose`] and context, so that a value sealed for one never opens in
+//! another, and only these [`PurposeKeys`] seal for other crates. The text form is
+//! `v1.<key id>.<base64url(nonce, ciphertext, tag)>`. The binary form for cookies is a version byte, nonce, ciphertext
+//! and tag (41 bytes more than the plaintext).
 //!
 //! Every message has its own key, derived from the sealing key and the first half of a 24-byte random nonce. With only
 //! 12 bytes, a busy realm would approach the 2³² messages after which random AES-GCM nonces are unsafe. Key ids are
 //! derived from the keys and reveal nothing about them.
+
+mod purpose;
 
 use std::fmt;
 
@@ -15,6 +18,7 @@ use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use aws_lc_rs::hkdf::{HKDF_SHA256, KeyType, Prk, Salt};
 use zeroize::{Zeroize, ZeroizeOnDrop};
 
+pub use self::purpose::{KeyPurpose, PurposeKeys};
 use crate::{Error, digest, encoding, random};
 
 const KEY_LEN: usize = 32;
@@ -49,13 +53,17 @@ impl DataKey {
         &self.id
     }
 
-    /// Derives the subkey for one purpose in one context, for example `("auth session", realm id)`.
+    /// Derives the subkey for one purpose in one context, such as a realm's id.
     #[must_use]
-    pub fn derive(&self, purpose: &str, context: &str) -> Self {
-        let length = (purpose.len() as u64).to_be_bytes();
+    pub fn derive(&self, purpose: KeyPurpose, context: &str) -> Self {
+        self.subkey(purpose.label(), context)
+    }
+
+    fn subkey(&self, label: &str, context: &str) -> Self {
+        let length = (label.len() as u64).to_be_bytes();
         let mut key = [0; KEY_LEN];
         // The length keeps ("ab", "c") and ("a", "bc") apart.
-        expand(&self.key, &[b"keyraft subkey", &length, purpose.as_bytes(), context.as_bytes()], &mut key);
+        expand(&self.key, &[b"keyraft subkey", &length, label.as_bytes(), context.as_bytes()], &mut key);
         Self::from_bytes(key)
     }
 
@@ -69,7 +77,7 @@ impl DataKey {
     }
 
     /// Seals into a string. `aad` identifies its context and must be passed again to open it.
-    pub fn seal(&self, aad: &[u8], plaintext: &[u8]) -> String {
+    fn seal(&self, aad: &[u8], plaintext: &[u8]) -> String {
         let sealed = self.seal_message(aad, plaintext, Vec::new());
         format!("{TEXT_VERSION}.{}.{}", self.id, encoding::base64url(&sealed))
     }
@@ -78,7 +86,7 @@ impl DataKey {
     ///
     /// # Errors
     /// `SealMalformed`; `SealKeyUnknown` if another key sealed it; `SealBroken` if it was modified or `aad` differs.
-    pub fn open(&self, aad: &[u8], text: &str) -> Result<Vec<u8>, Error> {
+    fn open(&self, aad: &[u8], text: &str) -> Result<Vec<u8>, Error> {
         let (id, sealed) = split_text(text)?;
         if id != self.id {
             return Err(Error::SealKeyUnknown(id.chars().take(32).collect()));
@@ -87,7 +95,7 @@ impl DataKey {
     }
 
     /// Seals into bytes without a key id, for cookies; 41 bytes longer than `plaintext`.
-    pub fn seal_bytes(&self, aad: &[u8], plaintext: &[u8]) -> Vec<u8> {
+    fn seal_bytes(&self, aad: &[u8], plaintext: &[u8]) -> Vec<u8> {
         self.seal_message(aad, plaintext, vec![BINARY_VERSION])
     }
 
@@ -95,7 +103,7 @@ impl DataKey {
     ///
     /// # Errors
     /// `SealMalformed`; `SealBroken` if the bytes were modified, or the key or `aad` differs.
-    pub fn open_bytes(&self, aad: &[u8], sealed: &[u8]) -> Result<Vec<u8>, Error> {
+    fn open_bytes(&self, aad: &[u8], sealed: &[u8]) -> Result<Vec<u8>, Error> {
         match sealed {
             [BINARY_VERSION, message @ ..] => self.open_message(aad, message),
             _ => Err(Error::SealMalformed),
@@ -164,13 +172,14 @@ impl MasterKeys {
         self.0.current()
     }
 
-    /// Derives secret bytes for one purpose from each key, in order. The derivation is deterministic and one-way.
-    pub fn derive(&self, purpose: &str) -> Vec<[u8; KEY_LEN]> {
-        self.0.0.iter().map(|key| key.derive("keyraft master key", purpose).key).collect()
+    /// Derives the seed of a cluster's CA from each key, in order. The derivation is deterministic and one-way.
+    pub fn cluster_ca_seeds(&self, cluster_name: &str) -> Vec<[u8; KEY_LEN]> {
+        let context = format!("keyraft cluster CA of {cluster_name}");
+        self.0.0.iter().map(|key| key.subkey("keyraft master key", &context).key).collect()
     }
 
     /// Seals with the first key.
-    pub fn seal(&self, aad: &[u8], plaintext: &[u8]) -> String {
+    fn seal(&self, aad: &[u8], plaintext: &[u8]) -> String {
         self.0.seal(aad, plaintext)
     }
 
@@ -178,7 +187,7 @@ impl MasterKeys {
     ///
     /// # Errors
     /// As [`DataKey::open`].
-    pub fn open(&self, aad: &[u8], text: &str) -> Result<Vec<u8>, Error> {
+    fn open(&self, aad: &[u8], text: &str) -> Result<Vec<u8>, Error> {
         self.0.open(aad, text)
     }
 
@@ -195,7 +204,7 @@ impl MasterKeys {
     /// Unwraps a stored data key.
     ///
     /// # Errors
-    /// As [`DataKey::open`].
+    /// `SealMalformed`; `SealKeyUnknown` if none of these keys wrapped it; `SealBroken` if it was modified.
     pub fn unwrap(&self, text: &str) -> Result<DataKey, Error> {
         let mut bytes = self.open(b"keyraft data key", text)?;
         let key: Result<[u8; KEY_LEN], _> = bytes.as_slice().try_into();
@@ -229,7 +238,7 @@ impl DataKeys {
     }
 
     /// Seals with the first key.
-    pub fn seal(&self, aad: &[u8], plaintext: &[u8]) -> String {
+    fn seal(&self, aad: &[u8], plaintext: &[u8]) -> String {
         self.current().seal(aad, plaintext)
     }
 
@@ -237,20 +246,14 @@ impl DataKeys {
     ///
     /// # Errors
     /// As [`DataKey::open`].
-    pub fn open(&self, aad: &[u8], text: &str) -> Result<Vec<u8>, Error> {
+    fn open(&self, aad: &[u8], text: &str) -> Result<Vec<u8>, Error> {
         let (id, _) = split_text(text)?;
         let key = self.0.iter().find(|key| key.id == id);
         key.ok_or_else(|| Error::SealKeyUnknown(id.chars().take(32).collect()))?.open(aad, text)
     }
 
-    /// Derives the set of subkeys for one purpose in one context.
-    #[must_use]
-    pub fn derive(&self, purpose: &str, context: &str) -> Self {
-        Self(self.0.iter().map(|key| key.derive(purpose, context)).collect())
-    }
-
     /// Seals into bytes with the first key.
-    pub fn seal_bytes(&self, aad: &[u8], plaintext: &[u8]) -> Vec<u8> {
+    fn seal_bytes(&self, aad: &[u8], plaintext: &[u8]) -> Vec<u8> {
         self.current().seal_bytes(aad, plaintext)
     }
 
@@ -258,7 +261,7 @@ impl DataKeys {
     ///
     /// # Errors
     /// As [`DataKey::open_bytes`].
-    pub fn open_bytes(&self, aad: &[u8], sealed: &[u8]) -> Result<Vec<u8>, Error> {
+    fn open_bytes(&self, aad: &[u8], sealed: &[u8]) -> Result<Vec<u8>, Error> {
         let mut failure = Error::SealBroken;
         for key in &self.0 {
             match key.open_bytes(aad, sealed) {
@@ -376,11 +379,11 @@ mod tests {
     #[test]
     fn subkeys_differ_by_purpose_and_context() {
         let key = DataKey::generate();
-        let sealed = key.derive("auth session", "demo").seal_bytes(b"", b"state");
+        let sealed = key.subkey("auth session", "demo").seal_bytes(b"", b"state");
 
-        assert!(key.derive("auth session", "demo").open_bytes(b"", &sealed).is_ok());
+        assert!(key.subkey("auth session", "demo").open_bytes(b"", &sealed).is_ok());
         for (purpose, context) in [("auth session", "other"), ("auth sessiond", "emo"), ("consent", "demo")] {
-            assert!(key.derive(purpose, context).open_bytes(b"", &sealed).is_err());
+            assert!(key.subkey(purpose, context).open_bytes(b"", &sealed).is_err());
         }
     }
 

@@ -98,6 +98,6 @@ fn tls(config: &Config) -> anyhow::Result<PeerTls> {
     }
     let master =
         MasterKeys::parse(config.general.master_key.iter().map(Secret::expose)).context("master_key")?;
-    let seeds = master.derive(&format!("keyraft cluster CA of {}", cluster.name));
+    let seeds = master.cluster_ca_seeds(&cluster.name);
     Ok(PeerTls::Derived(seeds.into_iter().map(CaSeed::new).collect()))
 }

@@ -18,7 +18,10 @@ use std::collections::BTreeMap;
 
 use keyraft_cluster::session::InternalSid;
 use keyraft_core::auth::action_tokens::Ticket;
-use keyraft_crypto::{encoding, random, seal::DataKeys};
+use keyraft_crypto::{
+    encoding, random,
+    seal::{DataKeys, KeyPurpose, PurposeKeys},
+};
 use keyraft_model::{DurationMs, FlowId, RealmId, UnixMs, UserId};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -44,7 +47,7 @@ const VERSION: u8 = 5;
 /// Seals and opens both parts with keys derived for the login.
 #[derive(Clone, Debug)]
 pub struct Sealing {
-    keys: DataKeys,
+    keys: PurposeKeys,
 }
 
 /// The realm and client that a sealed part is bound to.
@@ -210,12 +213,12 @@ struct Sealed<T> {
 impl Sealing {
     /// Derives the login's keys from the server's data keys.
     pub fn new(keys: &DataKeys) -> Self {
-        Self { keys: keys.derive("login", "") }
+        Self { keys: keys.derive(KeyPurpose::Login, "") }
     }
 
     /// Seals a request into `client_data`; `None` when it is too large for a URL.
     pub fn seal_request(&self, client_ref: ClientRef<'_>, request: &LoginRequest) -> Option<String> {
-        let text = encoding::base64url(&self.seal(&request_aad(client_ref), &extended(request))?);
+        let text = self.seal(&request_aad(client_ref), &extended(request));
         (text.len() <= MAX_CLIENT_DATA).then_some(text)
     }
 
@@ -231,17 +234,17 @@ impl Sealing {
         client_ref: ClientRef<'_>,
         tab_ref: TabRef<'_>,
         auth_session: &AuthSession,
-    ) -> Option<String> {
+    ) -> String {
         let mut auth_session = auth_session.clone();
         auth_session.attempted.truncate(auth_session.attempted.floor_char_boundary(MAX_ATTEMPTED));
         // Prevents user enumeration: padding makes the cookie equally long for an unknown username.
         let of_user =
             auth_session.user.as_ref().map_or(0, |id| 1 + id.as_str().len()) + auth_session.credentials.len();
         let padding = vec![0_u8; USER_BYTES.saturating_sub(of_user)];
-        Some(encoding::base64url(&self.seal(
+        self.seal(
             &tab_aad(client_ref, tab_ref),
             &(&auth_session, padding, &auth_session.extension, &auth_session.notes),
-        )?))
+        )
     }
 
     /// Opens an authentication session's cookie; `None` if it is from elsewhere, invalid or expired.
@@ -281,7 +284,7 @@ impl Sealing {
             FlowBinding::PostBrokerLogin => "PostBrokerLogin",
         };
         data.extend_from_slice(format!("|{user}|{}|{binding}", auth_session.started_at.0).as_bytes());
-        encoding::base64url(&self.keys.current().keyed_hash(&data))
+        encoding::base64url(&self.keys.keyed_hash(&data))
     }
 
     /// Derives the secret for an OTP setup in this tab: 20 letters and digits. It is stable across reloads, so it is
@@ -295,15 +298,15 @@ impl Sealing {
         let hashes = [&b"|1"[..], b"|2"].map(|suffix| {
             let mut data = data.clone();
             data.extend_from_slice(suffix);
-            self.keys.current().keyed_hash(&data)
+            self.keys.keyed_hash(&data)
         });
         let fair = hashes.iter().flatten().filter(|byte| **byte < 248);
         fair.take(20).map(|byte| char::from(LETTERS[usize::from(*byte % 62)])).collect()
     }
 
     /// Seals a value that opens only with the same `scope`, whose first part names its kind.
-    pub(crate) fn seal_bound<T: Serialize>(&self, scope: &[&str], value: &T) -> Option<String> {
-        Some(encoding::base64url(&self.seal(&aad(scope), value)?))
+    pub(crate) fn seal_bound<T: Serialize>(&self, scope: &[&str], value: &T) -> String {
+        self.seal(&aad(scope), value)
     }
 
     /// Opens the result of [`Self::seal_bound`].
@@ -311,9 +314,8 @@ impl Sealing {
         self.open(&aad(scope), text).map(|(value, (), (), ())| value)
     }
 
-    fn seal<T: Serialize>(&self, aad: &[u8], value: &T) -> Option<Vec<u8>> {
-        let plain = postcard::to_vec(&Sealed { version: VERSION, value }).ok()?;
-        Some(self.keys.seal_bytes(aad, &plain))
+    fn seal<T: Serialize>(&self, aad: &[u8], value: &T) -> String {
+        self.keys.seal(aad, &Sealed { version: VERSION, value })
     }
 
     /// Opens a value and the three extensions after it, which are empty if a node of an earlier release sealed the value.
@@ -327,7 +329,7 @@ impl Sealing {
         if text.len() > MAX_CLIENT_DATA {
             return None;
         }
-        let plain = self.keys.open_bytes(aad, &encoding::from_base64url(text)?).ok()?;
+        let plain = self.keys.open_raw(aad, text).ok()?;
         let (sealed, rest): (Sealed<T>, _) = postcard::take_from_bytes(&plain).ok()?;
         let (first, rest) = take_extension(rest)?;
         let (second, rest) = take_extension(rest)?;
@@ -434,7 +436,7 @@ mod tests {
         let client_ref = ClientRef { realm: &realm, client_id: "shop" };
         let auth_session =
             AuthSession { expires: UnixMs(10), user: Some("alice".into()), ..AuthSession::default() };
-        let cookie = sealing.seal_auth_session(client_ref, TAB_REF, &auth_session).expect("small");
+        let cookie = sealing.seal_auth_session(client_ref, TAB_REF, &auth_session);
 
         assert_eq!(sealing.open_auth_session(client_ref, TAB_REF, &cookie, UnixMs(9)), Some(auth_session));
         assert_eq!(sealing.open_auth_session(client_ref, TAB_REF, &cookie, UnixMs(10)), None);
@@ -466,16 +468,15 @@ mod tests {
         let extension = AuthSessionExtension { chosen: [("a".into(), "b".into())].into(), has_resets: true };
         let extended = AuthSession { extension, ..auth_session.clone() };
 
-        let old =
-            sealing.seal(&tab_aad(client_ref, TAB_REF), &(&auth_session, vec![0_u8; 3])).expect("small");
+        let old = sealing.seal(&tab_aad(client_ref, TAB_REF), &(&auth_session, vec![0_u8; 3]));
         assert_eq!(
-            sealing.open_auth_session(client_ref, TAB_REF, &encoding::base64url(&old), UnixMs(9)),
+            sealing.open_auth_session(client_ref, TAB_REF, &old, UnixMs(9)),
             Some(auth_session.clone())
         );
-        let old = sealing.seal(&request_aad(client_ref), &request()).expect("small");
-        assert_eq!(sealing.open_request(client_ref, &encoding::base64url(&old)), Some(request()));
+        let old = sealing.seal(&request_aad(client_ref), &request());
+        assert_eq!(sealing.open_request(client_ref, &old), Some(request()));
 
-        let new = sealing.seal_auth_session(client_ref, TAB_REF, &extended).expect("small");
+        let new = sealing.seal_auth_session(client_ref, TAB_REF, &extended);
         assert_eq!(sealing.open_auth_session(client_ref, TAB_REF, &new, UnixMs(9)), Some(extended));
         assert_eq!(
             sealing.open::<AuthSession, (), (), ()>(&tab_aad(client_ref, TAB_REF), &new),
@@ -536,7 +537,6 @@ mod tests {
         let length = |auth_session| {
             sealing
                 .seal_auth_session(ClientRef { realm: &realm, client_id: "shop" }, TAB_REF, &auth_session)
-                .expect("small")
                 .len()
         };
 
@@ -558,9 +558,11 @@ mod tests {
             passed: [(FlowId::from(id), "password".to_owned())].into(),
             ..AuthSession::default()
         };
-        let cookie = sealing()
-            .seal_auth_session(ClientRef { realm: &realm, client_id: "shop" }, TAB_REF, &auth_session)
-            .expect("small");
+        let cookie = sealing().seal_auth_session(
+            ClientRef { realm: &realm, client_id: "shop" },
+            TAB_REF,
+            &auth_session,
+        );
 
         assert!(cookie.len() <= 400, "{} bytes", cookie.len());
     }

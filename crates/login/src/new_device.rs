@@ -3,7 +3,7 @@
 //! The cookie proves nothing and grants nothing: it only spares the email. It is keyed, so that a stolen password is not
 //! enough to forge it.
 
-use keyraft_crypto::{digest, encoding};
+use keyraft_crypto::{digest, encoding, seal::KeyPurpose};
 use keyraft_model::{DurationMs, HasSettings as _, User, realm_attribute::NEW_DEVICE_EMAIL};
 use keyraft_web::{
     cookies::{Cookie, CookieLifetime, SameSite},
@@ -29,8 +29,8 @@ impl AuthContext {
         if !realm.setting(NEW_DEVICE_EMAIL) {
             return;
         }
-        let keys = self.core().keys.derive("known-device", realm.id.as_str());
-        let own = encoding::hex(&keys.current().keyed_hash(user.id.as_str().as_bytes())[..12]);
+        let keys = self.core().keys.derive(KeyPurpose::KnownDevice, realm.id.as_str());
+        let own = encoding::hex(&keys.keyed_hash(user.id.as_str().as_bytes())[..12]);
         let held = self.browser.cookies.get(KNOWN).unwrap_or_default().split('.');
         let (same, others): (Vec<_>, Vec<_>) =
             held.partition(|mark| digest::constant_time_eq(mark.as_bytes(), own.as_bytes()));

@@ -6,7 +6,7 @@
 //! base URL, and only for `response_type=code`.
 
 use keyraft_core::{ClientView, Core, RealmView};
-use keyraft_crypto::{encoding, seal::DataKeys};
+use keyraft_crypto::seal::{KeyPurpose, PurposeKeys};
 use keyraft_model::{Client, DurationMs, UnixMs};
 use keyraft_web::RequestOrigin;
 use keyraft_wire::oauth::AuthorizationRequest;
@@ -24,8 +24,8 @@ const TICKET: &str = "?test_ticket=";
 /// The caller must have checked that the administrator could register it with the client.
 pub fn issue(core: &Core, realm: &RealmView, client: &Client, page: &str, now: UnixMs) -> String {
     let expires = now.plus(LIFESPAN).0.to_be_bytes();
-    let ticket = keys(core, realm).seal_bytes(&binding(client, page), &expires);
-    format!("{page}{TICKET}{}", encoding::base64url(&ticket))
+    let ticket = keys(core, realm).seal_raw(&binding(client, page), &expires);
+    format!("{page}{TICKET}{ticket}")
 }
 
 /// Whether [`issue`] returned this URI for the client, and it has not expired.
@@ -40,7 +40,7 @@ pub(crate) fn is_valid(
         let (page, ticket) = uri.split_once(TICKET)?;
         // A forged `Host` header at the console must not yield a URI that sends other users' codes to that host.
         page.strip_prefix(origin.admin())?.strip_prefix("/admin/")?;
-        let opened = keys(core, realm).open_bytes(&binding(client, page), &encoding::from_base64url(ticket)?);
+        let opened = keys(core, realm).open_raw(&binding(client, page), ticket);
         Some(UnixMs(i64::from_be_bytes(opened.ok()?.try_into().ok()?)))
     };
     expires().is_some_and(|expires| origin.at < expires)
@@ -60,8 +60,8 @@ pub(crate) fn tested_client(
     })
 }
 
-fn keys(core: &Core, realm: &RealmView) -> DataKeys {
-    core.keys.derive("test redirect URI", realm.id.as_str())
+fn keys(core: &Core, realm: &RealmView) -> PurposeKeys {
+    core.keys.derive(KeyPurpose::TestRedirectUri, realm.id.as_str())
 }
 
 /// The associated data of a ticket. No stored id contains NUL.

@@ -14,7 +14,10 @@ use keyraft_cluster::{
     session::{InternalSid, SessionKind},
 };
 use keyraft_core::{Core, Error, RealmView};
-use keyraft_crypto::{digest, encoding, random, seal::DataKeys};
+use keyraft_crypto::{
+    digest, encoding, random,
+    seal::{KeyPurpose, PurposeKeys},
+};
 use keyraft_model::{Client, DurationMs};
 use keyraft_wire::saml::{SamlDocument, artifact::Artifact, xml::Element};
 use serde::{Deserialize, Serialize};
@@ -56,8 +59,7 @@ impl Mailbox<'_> {
         let lifespan_secs = self.realm.access_code_lifespan.max(1);
         let deflated = deflate(&message.to_xml()).map_err(internal)?;
         let stored = Stored { deflated, sid: sid.cloned(), lifespan_secs };
-        let plain = postcard::to_vec(&stored).map_err(internal)?;
-        let sealed = self.keys().seal_bytes(&artifact.handle, &plain);
+        let sealed = self.keys().seal_binary(&artifact.handle, &stored);
         if sealed.len() > MAX_STORED {
             return Err(internal(format!(
                 "a message for an artifact exceeds {MAX_STORED} bytes when compressed"
@@ -81,8 +83,7 @@ impl Mailbox<'_> {
             view.pushed_request(realm, &handle(&id), &self.client.id).filter(|_| !view.is_taken(&marker))
         };
         let Some(sealed) = sealed else { return Ok(None) };
-        let plain = self.keys().open_bytes(&artifact.handle, &sealed).map_err(internal)?;
-        let stored: Stored = postcard::from_bytes(&plain).map_err(internal)?;
+        let stored: Stored = self.keys().open_binary(&artifact.handle, &sealed).map_err(internal)?;
         if let Some(sid) = &stored.sid {
             let session = sessions.find_internal(self.realm, sid, SessionKind::Online).await?;
             if session.is_none_or(|session| session.clients.get(&self.client.id).is_none()) {
@@ -97,8 +98,8 @@ impl Mailbox<'_> {
         Ok(sessions.take_once(marker, lifespan).await?.then_some(message))
     }
 
-    fn keys(self) -> DataKeys {
-        self.core.keys.derive("saml artifact", self.client.id.as_str())
+    fn keys(self) -> PurposeKeys {
+        self.core.keys.derive(KeyPurpose::SamlArtifact, self.client.id.as_str())
     }
 }
 

@@ -7,7 +7,7 @@ mod orphans;
 
 use std::io::{self, Read, Write};
 
-use keyraft_crypto::seal::{DataKey, MasterKeys};
+use keyraft_crypto::seal::{DataKey, KeyPurpose, MasterKeys};
 use keyraft_model::UnixMs;
 use keyraft_store::{
     Db, Isolation, Tx,
@@ -229,5 +229,5 @@ fn open_again<R: Read>(
 fn checksum_key(header: &Header, masters: &MasterKeys) -> Result<DataKey, BackupError> {
     let keys = header.data_keys.iter().map(|wrapped| masters.unwrap(wrapped)).collect::<Result<Vec<_>, _>>();
     let keys = keys.map_err(|_| BackupError::WrongMasterKey)?;
-    Ok(keys.first().ok_or(BackupError::NoData)?.derive("backup", ""))
+    Ok(keys.first().ok_or(BackupError::NoData)?.derive(KeyPurpose::BackupChecksum, ""))
 }

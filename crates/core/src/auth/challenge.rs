@@ -8,7 +8,7 @@
 use std::net::IpAddr;
 
 use keyraft_cluster::command::{AttemptOutcome, Command, CommandOutcome, OnceKey, OnceKind};
-use keyraft_crypto::{digest, encoding};
+use keyraft_crypto::{digest, encoding, seal::KeyPurpose};
 use keyraft_model::{DurationMs, EventError, UnixMs, UserId, digits::plain_code};
 use keyraft_realm::flows::code_options::CodeOptions;
 use serde_json::json;
@@ -113,8 +113,8 @@ impl Core {
     }
 
     fn challenge_secret(&self, challenge: &LoginChallenge<'_>, purpose: &str) -> [u8; 32] {
-        let keys = self.keys.derive("email-challenge", challenge.realm.id.as_str());
-        keys.current().keyed_hash(&challenge.identity(purpose))
+        let keys = self.keys.derive(KeyPurpose::EmailChallenge, challenge.realm.id.as_str());
+        keys.keyed_hash(&challenge.identity(purpose))
     }
 
     /// Checks a code and consumes it if it is correct. `secondary` is whether another factor was verified before.

@@ -10,7 +10,10 @@ use keyraft_cluster::{
     handle,
     session::{InternalSid, SessionKind, SessionNotes, UserSession},
 };
-use keyraft_crypto::{digest, encoding, random, seal::DataKeys};
+use keyraft_crypto::{
+    digest, random,
+    seal::{DataKeys, KeyPurpose},
+};
 use keyraft_model::{
     AdminEvent, AuthDetails, DurationMs, Event, EventType, OperationType, RealmId, ResourceType, UnixMs,
     UserId,
@@ -74,8 +77,7 @@ impl SignInLink {
             ..AdminEvent::default()
         };
         db.write(async |tx| admin_events::insert(&tx, &event).await).await?;
-        let plain = serde_json::json!(link).to_string();
-        Ok(encoding::base64url(&keys.derive(NAME, realm.as_str()).seal_bytes(&[], plain.as_bytes())))
+        Ok(keys.derive(KeyPurpose::SignInLink, realm.as_str()).seal(&[], &link))
     }
 
     fn event_path(&self) -> String {
@@ -113,9 +115,8 @@ impl Core {
         console: &ClientView,
         key: &str,
     ) -> Result<Result<(SignInLink, Admitted), LinkRefusal>, Error> {
-        let keys = self.keys.derive(NAME, realm.id.as_str());
-        let plain = encoding::from_base64url(key).and_then(|sealed| keys.open_bytes(&[], &sealed).ok());
-        let Some(link) = plain.and_then(|plain| serde_json::from_slice::<SignInLink>(&plain).ok()) else {
+        let keys = self.keys.derive(KeyPurpose::SignInLink, realm.id.as_str());
+        let Ok(link) = keys.open::<SignInLink>(&[], key) else {
             return Ok(Err(LinkRefusal::Invalid));
         };
         let view = self.sessions.view().await?;

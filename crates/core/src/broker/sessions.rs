@@ -7,7 +7,7 @@ mod outbound;
 mod saml;
 
 use keyraft_cluster::session::{InternalSid, SessionKind, UserSession};
-use keyraft_crypto::seal::DataKeys;
+use keyraft_crypto::seal::{DataKeys, KeyPurpose};
 use keyraft_federation::{
     identity::{BrokeredIdentity, Tokens},
     saml::is_saml,
@@ -21,8 +21,6 @@ use crate::{Core, Error, RealmView};
 
 /// The session note that names the provider of a brokered session.
 pub const PROVIDER_NOTE: &str = "identity_provider";
-/// The purpose of the key that seals ID tokens.
-const PURPOSE: &str = "broker session";
 /// The most bytes of a `NameID` by which sessions are indexed.
 pub const MAX_NAME: usize = 1024;
 const BOTH_KINDS: [SessionKind; 2] = [SessionKind::Online, SessionKind::Offline];
@@ -181,12 +179,12 @@ pub fn key_of(session: &UserSession, alias: &str) -> BrokerSessionKey {
 
 /// Encrypts a provider's ID token for one row.
 pub fn seal_id_token(keys: &DataKeys, key: &BrokerSessionKey, token: &str) -> String {
-    keys.derive(PURPOSE, "").seal(&aad(key), token.as_bytes())
+    keys.derive(KeyPurpose::BrokerIdToken, "").seal_raw(&aad(key), token.as_bytes())
 }
 
 /// Reverses [`seal_id_token`].
 pub fn open_id_token(keys: &DataKeys, key: &BrokerSessionKey, sealed: &str) -> Option<String> {
-    String::from_utf8(keys.derive(PURPOSE, "").open(&aad(key), sealed).ok()?).ok()
+    String::from_utf8(keys.derive(KeyPurpose::BrokerIdToken, "").open_raw(&aad(key), sealed).ok()?).ok()
 }
 
 /// Binds a sealed ID token to its row.

@@ -19,7 +19,7 @@ use std::{
     },
 };
 
-use keyraft_crypto::seal::DataKeys;
+use keyraft_crypto::seal::{DataKeys, KeyPurpose, PurposeKeys};
 use keyraft_model::RealmId;
 use keyraft_store::changes::ChangeKind;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -129,7 +129,7 @@ struct Inner {
 
 #[derive(Debug)]
 struct Files {
-    keys: DataKeys,
+    keys: PurposeKeys,
     space: Arc<CacheSpace>,
     /// Whether a write has failed since [`DiskCache::take_failure`].
     has_failed: AtomicBool,
@@ -153,8 +153,11 @@ impl DiskCache {
 
     /// Like [`DiskCache::open`], in a space from which the Raft log can also reclaim room.
     pub fn open_in(space: Arc<CacheSpace>, keys: &DataKeys) -> Self {
-        let files =
-            Arc::new(Files { keys: keys.derive("copies", ""), space, has_failed: AtomicBool::new(false) });
+        let files = Arc::new(Files {
+            keys: keys.derive(KeyPurpose::DiskCache, ""),
+            space,
+            has_failed: AtomicBool::new(false),
+        });
         let (queue, mut waiting) = mpsc::channel(QUEUE);
         let writer = Arc::clone(&files);
         // The task ends when the last handle is dropped.
@@ -259,12 +262,8 @@ impl DiskCache {
         key: &DiskCacheKey<'_>,
         sealed: &[u8],
     ) -> Option<Stamped<T>> {
-        let opened = self.0.as_ref()?.files.keys.open_bytes(&key.bytes(), sealed);
-        match opened.map(|plain| serde_json::from_slice(&plain)) {
-            Ok(Ok(copy)) => Some(copy),
-            // A file that is torn, encrypted with another key or in another release's format is a miss.
-            Ok(Err(_)) | Err(_) => None,
-        }
+        // A file that is torn, encrypted with another key or in another release's format is a miss.
+        self.0.as_ref()?.files.keys.open_binary(&key.bytes(), sealed).ok()
     }
 }
 
@@ -313,7 +312,7 @@ impl Files {
     fn write(&self, entry: &Entry) -> io::Result<()> {
         for (key, plain) in &entry.files {
             let name = self.name(key);
-            let sealed = self.keys.seal_bytes(key, plain);
+            let sealed = self.keys.seal_raw_binary(key, plain);
             self.space.write(room_for(sealed.len()), || self.folder(entry.area).put(&name, &sealed))?;
             if entry.area == Area::Realms {
                 self.space.users.remove(&name);
@@ -325,7 +324,7 @@ impl Files {
     /// Returns a key's file name: a keyed hash, so that it reveals nothing about the content.
     fn name(&self, key: &[u8]) -> String {
         use std::fmt::Write as _;
-        self.keys.current().keyed_hash(key).iter().take(16).fold(String::new(), |mut name, byte| {
+        self.keys.keyed_hash(key).iter().take(16).fold(String::new(), |mut name, byte| {
             let _ = write!(name, "{byte:02x}");
             name
         })
@@ -420,7 +419,7 @@ mod tests {
             (&alice, r#"{"user":{"id":"alice"},"roles":[],"groups":[],"consents":[]}"#),
         ] {
             let plain = format!(r#"{{"epoch":1,"ver":3,"as_of":0,"doc":{doc}}}"#);
-            let sealed = files.keys.seal_bytes(&key.bytes(), plain.as_bytes());
+            let sealed = files.keys.seal_raw_binary(&key.bytes(), plain.as_bytes());
             Folder::new(&folder).put(&disk_cache.name(key), &sealed).expect("writes");
         }
 

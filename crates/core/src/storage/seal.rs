@@ -13,7 +13,7 @@ use std::{
 
 use keyraft_crypto::{
     encoding,
-    seal::{DataKey, DataKeys, MasterKeys},
+    seal::{DataKey, DataKeys, KeyPurpose, MasterKeys, PurposeKeys},
 };
 use keyraft_store::{
     Db, DbSettings, SealError, Sealer,
@@ -37,21 +37,21 @@ pub enum OpenError {
 
 /// The store's sealer. Its keys come from the database that it serves, so they are set once that is open.
 #[derive(Debug, Default)]
-struct StoreSealer(OnceLock<DataKeys>);
+struct StoreSealer(OnceLock<PurposeKeys>);
 
 impl StoreSealer {
-    fn keys(&self, table: &str, row: &str, column: &str) -> Result<&DataKeys, SealError> {
+    fn keys(&self, table: &str, row: &str, column: &str) -> Result<&PurposeKeys, SealError> {
         self.0.get().ok_or_else(|| error(table, row, column, "no data key is open yet".into()))
     }
 }
 
 impl Sealer for StoreSealer {
     fn seal(&self, table: &str, row: &str, column: &str, plain: &str) -> Result<String, SealError> {
-        Ok(self.keys(table, row, column)?.seal(&associated_data(table, row, column), plain.as_bytes()))
+        Ok(self.keys(table, row, column)?.seal_raw(&associated_data(table, row, column), plain.as_bytes()))
     }
 
     fn open(&self, table: &str, row: &str, column: &str, sealed: &str) -> Result<String, SealError> {
-        let opened = self.keys(table, row, column)?.open(&associated_data(table, row, column), sealed);
+        let opened = self.keys(table, row, column)?.open_raw(&associated_data(table, row, column), sealed);
         let bytes = opened.map_err(|refusal| error(table, row, column, refusal.to_string()))?;
         String::from_utf8(bytes).map_err(|_| error(table, row, column, "not text".into()))
     }
@@ -74,7 +74,7 @@ pub async fn open_store(
     let keys = open_data_keys(&db, masters).await?;
     // The store has its own derived keys, so that nothing that a browser holds can be decrypted as a database value.
     // The sealer was created above and is set only here, so this cannot fail.
-    let _ = sealer.0.set(keys.derive("store", ""));
+    let _ = sealer.0.set(keys.derive(KeyPurpose::Store, ""));
     Ok((db, keys))
 }
 
@@ -107,7 +107,7 @@ pub async fn open_store_or_saved_keys(
     };
     let Some(wrapped) = read_saved_data_keys(kept).await else { return Err(OpenError::Store(error)) };
     let keys = unwrap_all(&wrapped, masters)?;
-    let sealer = Arc::new(StoreSealer(OnceLock::from(keys.derive("store", ""))));
+    let sealer = Arc::new(StoreSealer(OnceLock::from(keys.derive(KeyPurpose::Store, ""))));
     let store = Db::open_lazy(settings, sealer).await?;
     tracing::warn!(%error, "database unavailable; starting from the disk cache");
     Ok(OpenedStore { store, keys, is_unavailable: true })
@@ -172,7 +172,7 @@ pub async fn open_unchanged_with_keys(
     let wrapped = data_keys::list(&db).await?;
     let keys = (!wrapped.is_empty()).then(|| unwrap_all(&wrapped, masters)).transpose()?;
     if let Some(keys) = &keys {
-        let _ = sealer.0.set(keys.derive("store", ""));
+        let _ = sealer.0.set(keys.derive(KeyPurpose::Store, ""));
     }
     Ok((db, keys))
 }
@@ -278,7 +278,8 @@ mod tests {
 
     #[test]
     fn sealed_value_is_bound_to_its_table_row_and_column() {
-        let sealer = StoreSealer(OnceLock::from(DataKeys::new(vec![DataKey::generate()]).expect("one key")));
+        let keys = DataKeys::new(vec![DataKey::generate()]).expect("one key");
+        let sealer = StoreSealer(OnceLock::from(keys.derive(KeyPurpose::Store, "")));
         let text = sealer.seal("client", "r/1", "doc.secret", "s3cret").expect("seals");
 
         assert_eq!(sealer.open("client", "r/1", "doc.secret", &text).expect("opens"), "s3cret");

@@ -10,7 +10,7 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     auth::{recovery_codes, second_factor::has_step_for},
 };
-use keyraft_crypto::{digest, random};
+use keyraft_crypto::{digest, random, seal::KeyPurpose};
 use keyraft_model::{
     CredentialId, DurationMs, EventType, HasSettings as _, User, action_id,
     credential_type::{OTP, RECOVERY_CODES, SMS, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
@@ -52,8 +52,8 @@ fn offer(cx: &AuthContext, user: &UserRecord) -> String {
 }
 
 fn codes(cx: &AuthContext, user: &UserRecord) -> Vec<String> {
-    let keys = cx.core().keys.derive("recovery-codes", cx.browser.realm.id.as_str());
-    recovery_codes::generate(&keys.current().keyed_hash(offer(cx, user).as_bytes()))
+    let keys = cx.core().keys.derive(KeyPurpose::RecoveryCodes, cx.browser.realm.id.as_str());
+    recovery_codes::generate(&keys.keyed_hash(offer(cx, user).as_bytes()))
 }
 
 fn once_key(cx: &AuthContext, user: &UserRecord) -> OnceKey {

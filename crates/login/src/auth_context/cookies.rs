@@ -60,13 +60,11 @@ impl AuthContext {
             let secs = self.browser.realm.access_code_lifespan_login;
             self.auth_session.expires = self.now.plus(auth_session::tab_lifespan(secs));
         }
-        let Some(sealed) = self.login.services().sealing.seal_auth_session(
+        let sealed = self.login.services().sealing.seal_auth_session(
             self.client_ref(),
             self.tab_ref(),
             &self.auth_session,
-        ) else {
-            return;
-        };
+        );
         let others: Vec<_> =
             self.browser.cookies.parts(TAB).into_iter().filter(|part| *part != self.tab_id).collect();
         for old in others.iter().take((others.len() + 1).saturating_sub(MAX_TABS)) {

@@ -24,8 +24,7 @@ fn sealing() -> Sealing {
 
 /// Whether `new` differs from `released` only by trailing bytes, which the previous release ignores.
 fn extends(aad: &[u8], new: &str, released: &str) -> bool {
-    let plain =
-        |text: &str| sealing().keys.open_bytes(aad, &encoding::from_base64url(text).unwrap()).unwrap();
+    let plain = |text: &str| sealing().keys.open_raw(aad, text).unwrap();
     plain(new).starts_with(&plain(released))
 }
 
@@ -91,7 +90,7 @@ fn client_data_keeps_its_released_encoding() {
 #[test]
 fn auth_session_cookie_keeps_its_released_encoding() {
     let client = ClientRef { realm: &RealmId::from("realm"), client_id: "shop" };
-    let cookie = sealing().seal_auth_session(client, TAB, &auth_session()).unwrap();
+    let cookie = sealing().seal_auth_session(client, TAB, &auth_session());
 
     assert!(extends(&tab_aad(client, TAB), &cookie, COOKIE));
     assert_eq!(sealing().open_auth_session(client, TAB, COOKIE, UnixMs(1)), Some(auth_session()));

@@ -60,7 +60,7 @@ impl Sealing {
         let username = name_forms::comparable(username.trim());
         let hash = |parts: [&str; 2]| {
             let data = aad(&["webauthn-decoy", realm.as_str(), kind, &username, parts[0], parts[1]]);
-            self.keys.current().keyed_hash(&data)
+            self.keys.keyed_hash(&data)
         };
         let id = |number: &str| {
             let length = ID_LENGTHS[usize::from(hash([number, "length"])[0]) % ID_LENGTHS.len()];
@@ -72,7 +72,7 @@ impl Sealing {
 
     fn challenge_tag(&self, scope: ChallengeScope<'_>, body: &[u8]) -> [u8; 32] {
         let purpose = aad(&["webauthn-challenge", scope.purpose]);
-        self.keys.current().keyed_hash(&[&purpose[..], &tab_aad(scope.client, scope.tab), body].concat())
+        self.keys.keyed_hash(&[&purpose[..], &tab_aad(scope.client, scope.tab), body].concat())
     }
 }
 

@@ -106,7 +106,7 @@ impl Pending {
         let sealing = &cx.login.services().sealing;
         let client_data = sealing.seal_request(cx.client_ref(), &cx.request)?;
         let scope = Scope { realm: &cx.browser.realm.id, browser: &cx.browser_id, provider, state };
-        let value = self.seal(sealing, scope, &client_data)?;
+        let value = self.seal(sealing, scope, &client_data);
         // It outlives the request, so that a late answer restarts the login instead of ending on an error page.
         let lifetime = DurationMs(lifespan(cx).0.saturating_mul(2));
         write(&mut cx.browser.cookies, &cx.tab_id, &value, lifetime);
@@ -131,8 +131,8 @@ impl Pending {
         Some((pending, query))
     }
 
-    fn seal(&self, sealing: &Sealing, scope: Scope<'_>, client_data: &str) -> Option<String> {
-        Some(format!("{}.{client_data}", sealing.seal_bound(&scope.parts(client_data), self)?))
+    fn seal(&self, sealing: &Sealing, scope: Scope<'_>, client_data: &str) -> String {
+        format!("{}.{client_data}", sealing.seal_bound(&scope.parts(client_data), self))
     }
 
     fn open<'a>(sealing: &Sealing, scope: Scope<'_>, value: &'a str) -> Option<(Self, &'a str)> {
@@ -243,7 +243,7 @@ mod tests {
         let realm = RealmId::from("r");
         let elsewhere = RealmId::from("o");
         let scope = Scope { realm: &realm, browser: "b", provider: &asked, state: "s.t" };
-        let value = pending(1).seal(&sealing, scope, "data").expect("small");
+        let value = pending(1).seal(&sealing, scope, "data");
 
         assert_eq!(Pending::open(&sealing, scope, &value), Some((pending(1), "data")));
         for wrong in [

@@ -3,6 +3,7 @@
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use keyraft_core::{ClientView, Error};
+use keyraft_crypto::seal::KeyPurpose;
 use keyraft_model::{HasSettings as _, UnixMs, client_attribute};
 use keyraft_web::{Frame, Page, layout::Link, page::redirect};
 use keyraft_wire::oauth::redirect_uri;
@@ -10,9 +11,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{AwaitedParty, Logout, steps::RETURN_LIFESPAN};
 use crate::{error_pages, pages::SignedOutPage};
-
-/// The purpose of the key that seals the `state`.
-const PURPOSE: &str = "upstream sign-out";
 
 /// The last step of such a logout. It travels sealed in an OpenID Connect provider's `state`, and nothing is stored.
 #[derive(Debug, Serialize, Deserialize)]
@@ -28,15 +26,14 @@ impl Remainder {
         Self { client_id, next, expires: now.plus(RETURN_LIFESPAN) }
     }
 
-    pub(super) fn seal(&self, logout: Logout<'_>) -> Result<String, Error> {
-        let plain = postcard::to_vec(self).map_err(|error| Error::Internal(error.to_string()))?;
-        Ok(logout.core().keys.derive(PURPOSE, "").seal(logout.req.realm.id.as_str().as_bytes(), &plain))
+    pub(super) fn seal(&self, logout: Logout<'_>) -> String {
+        let keys = logout.core().keys.derive(KeyPurpose::UpstreamLogout, "");
+        keys.seal(logout.req.realm.id.as_str().as_bytes(), self)
     }
 
     fn open(logout: Logout<'_>, state: &str) -> Option<Self> {
-        let plain =
-            logout.core().keys.derive(PURPOSE, "").open(logout.req.realm.id.as_str().as_bytes(), state);
-        postcard::from_bytes(&plain.ok()?).ok()
+        let keys = logout.core().keys.derive(KeyPurpose::UpstreamLogout, "");
+        keys.open(logout.req.realm.id.as_str().as_bytes(), state).ok()
     }
 }
 

@@ -264,11 +264,11 @@ async fn start(
         tracing::warn!("refused a CIBA request, because outbound.ciba_channel_uri is not set");
         return Err(Refusal::ChannelUnreachable);
     };
-    let auth_req_id = ticket.seal(core, realm)?;
+    let auth_req_id = ticket.seal(core, realm);
     let mut notes = SessionNotes::new();
     if let Some(token) = options.notification_token {
         let ping = Ping { auth_req_id: auth_req_id.clone(), token: token.to_owned() };
-        notes.insert(PING_NOTE.to_owned(), ping.seal(core, realm)?);
+        notes.insert(PING_NOTE.to_owned(), ping.seal(core, realm));
     }
     let start = StartDevice {
         realm: realm.clone(),

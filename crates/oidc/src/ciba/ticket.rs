@@ -2,12 +2,9 @@
 
 use keyraft_cluster::{command::HandleHash, handle};
 use keyraft_core::{Core, Error};
-use keyraft_crypto::{digest, random};
+use keyraft_crypto::{digest, random, seal::KeyPurpose};
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
-
-const TICKET: &str = "ciba auth_req_id";
-const PING: &str = "ciba ping";
+use serde::{Deserialize, Serialize};
 
 /// The content of an `auth_req_id`. It is sealed, so a forged one costs no log entry.
 #[derive(Serialize, Deserialize)]
@@ -42,13 +39,13 @@ impl Ticket {
     }
 
     /// Returns the `auth_req_id`.
-    pub(super) fn seal(&self, core: &Core, realm: &RealmId) -> Result<String, Error> {
-        seal(core, TICKET, realm, self)
+    pub(super) fn seal(&self, core: &Core, realm: &RealmId) -> String {
+        core.keys.derive(KeyPurpose::CibaTicket, "").seal(realm.as_str().as_bytes(), self)
     }
 
     /// Opens an `auth_req_id`; `None` if this realm did not issue it.
     pub(crate) fn open(core: &Core, realm: &RealmId, auth_req_id: &str) -> Option<Self> {
-        open(core, TICKET, realm, auth_req_id)
+        core.keys.derive(KeyPurpose::CibaTicket, "").open(realm.as_str().as_bytes(), auth_req_id).ok()
     }
 
     /// Returns the key under which the client polls, in the place of a device code's hash.
@@ -76,21 +73,11 @@ pub(super) struct Ping {
 }
 
 impl Ping {
-    pub(super) fn seal(&self, core: &Core, realm: &RealmId) -> Result<String, Error> {
-        seal(core, PING, realm, self)
+    pub(super) fn seal(&self, core: &Core, realm: &RealmId) -> String {
+        core.keys.derive(KeyPurpose::CibaPing, "").seal(realm.as_str().as_bytes(), self)
     }
 
     pub(super) fn open(core: &Core, realm: &RealmId, sealed: &str) -> Option<Self> {
-        open(core, PING, realm, sealed)
+        core.keys.derive(KeyPurpose::CibaPing, "").open(realm.as_str().as_bytes(), sealed).ok()
     }
-}
-
-fn seal(core: &Core, purpose: &str, realm: &RealmId, value: &impl Serialize) -> Result<String, Error> {
-    let plain = serde_json::to_vec(value).map_err(|error| Error::Internal(error.to_string()))?;
-    Ok(core.keys.derive(purpose, "").seal(realm.as_str().as_bytes(), &plain))
-}
-
-fn open<T: DeserializeOwned>(core: &Core, purpose: &str, realm: &RealmId, sealed: &str) -> Option<T> {
-    let plain = core.keys.derive(purpose, "").open(realm.as_str().as_bytes(), sealed).ok()?;
-    serde_json::from_slice(&plain).ok()
 }

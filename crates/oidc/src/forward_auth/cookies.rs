@@ -4,7 +4,10 @@
 
 use keyraft_cluster::session::InternalSid;
 use keyraft_core::Core;
-use keyraft_crypto::{digest, encoding, random, seal::DataKeys};
+use keyraft_crypto::{
+    digest, encoding, random,
+    seal::{KeyPurpose, PurposeKeys},
+};
 use keyraft_model::{Client, DurationMs, UnixMs};
 use keyraft_web::{
     CookieJar,
@@ -63,7 +66,7 @@ pub(super) struct Destination {
 /// The cookies of one request.
 pub(super) struct Cookies {
     jar: CookieJar,
-    keys: DataKeys,
+    keys: PurposeKeys,
     /// The client's id and the application's origin.
     binding: String,
     /// The end of the session cookie's name.
@@ -75,7 +78,7 @@ impl Cookies {
         let binding = format!("{} {origin}", client.id);
         Self {
             jar: CookieJar::for_application(&req.headers, origin.starts_with("https:"), &req.realm.settings),
-            keys: core.keys.derive("forward authentication", req.realm.id.as_str()),
+            keys: core.keys.derive(KeyPurpose::ForwardAuth, req.realm.id.as_str()),
             part: digest::sha256_base64url(binding.as_bytes()).chars().take(8).collect(),
             binding,
         }
@@ -111,7 +114,7 @@ impl Cookies {
         let seal = |target: &str| {
             let mut content = vec![u8::from(destination.is_restart)];
             content.extend(target.bytes());
-            encoding::base64url(&self.keys.seal_bytes(self.binding.as_bytes(), &content))
+            encoding::base64url(&self.keys.seal_raw_binary(self.binding.as_bytes(), &content))
         };
         let (state, nonce) = if destination.target.len() <= MAX_TARGET_IN_STATE {
             (seal(&destination.target), random::alphanumeric(22))
@@ -126,7 +129,7 @@ impl Cookies {
     /// Opens a `state` or `nonce`. It may come from any browser.
     pub(super) fn destination(&self, sealed: &str) -> Option<Destination> {
         let content =
-            self.keys.open_bytes(self.binding.as_bytes(), &encoding::from_base64url(sealed)?).ok()?;
+            self.keys.open_raw_binary(self.binding.as_bytes(), &encoding::from_base64url(sealed)?).ok()?;
         let (restart, target) = content.split_first()?;
         Some(Destination { target: str::from_utf8(target).ok()?.to_owned(), is_restart: *restart != 0 })
     }
@@ -145,11 +148,11 @@ impl Cookies {
 
     fn open<T: DeserializeOwned>(&self, cookie: Cookie, part: &str) -> Option<T> {
         let sealed = self.jar.get_part(cookie, part)?;
-        serde_json::from_slice(&self.keys.open(self.label(cookie, part).as_bytes(), sealed).ok()?).ok()
+        self.keys.open(self.label(cookie, part).as_bytes(), sealed).ok()
     }
 
     fn seal(&self, cookie: Cookie, part: &str, value: &impl Serialize) -> String {
-        self.keys.seal(self.label(cookie, part).as_bytes(), serde_json::json!(value).to_string().as_bytes())
+        self.keys.seal(self.label(cookie, part).as_bytes(), value)
     }
 
     fn label(&self, cookie: Cookie, part: &str) -> String {

@@ -4,7 +4,10 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use keyraft_cluster::session::InternalSid;
-use keyraft_crypto::random;
+use keyraft_crypto::{
+    random,
+    seal::{KeyPurpose, PurposeKeys},
+};
 use keyraft_login::pages::{SignOutPage, signed_out};
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_web::{Fields, Form, Frame, Page, Query};
@@ -42,7 +45,7 @@ impl LogoutContext<'_> {
             state: request.state.clone(),
             expires: self.now.plus(CONFIRMATION_LIFESPAN),
         };
-        let session_code = seal(self.oidc, self.req, &pending)?;
+        let session_code = keys(self.oidc).seal(&aad(self.req), &pending);
         let username = match &self.session {
             Some(session) => self.oidc.core.user(&self.req.realm, &session.user).await?,
             None => None,
@@ -93,7 +96,7 @@ async fn handle_form(
 ) -> Result<Response, LogoutError> {
     let cx = LogoutContext::find(oidc, req, query).await?;
     let sealed = form.filled("session_code").ok_or(LogoutError::NotConfirmed)?;
-    let pending = open(oidc, req, sealed).ok_or(LogoutError::NotConfirmed)?;
+    let pending: PendingLogout = keys(oidc).open(&aad(req), sealed).map_err(|_| LogoutError::NotConfirmed)?;
     let sid = cx.session.as_ref().map(|session| session.sid.clone());
     // The user may have signed out in another tab, which is the desired result.
     let is_same = sid.is_none() || sid == pending.sid;
@@ -123,13 +126,6 @@ fn aad(req: &RealmRequest) -> Vec<u8> {
     format!("sign-out|{}", req.realm.id).into_bytes()
 }
 
-fn seal(oidc: &Oidc, req: &RealmRequest, pending: &PendingLogout) -> Result<String, keyraft_core::Error> {
-    let plain =
-        postcard::to_vec(pending).map_err(|error| keyraft_core::Error::Internal(error.to_string()))?;
-    Ok(oidc.core.keys.derive("sign-out", "").seal(&aad(req), &plain))
-}
-
-fn open(oidc: &Oidc, req: &RealmRequest, sealed: &str) -> Option<PendingLogout> {
-    let plain = oidc.core.keys.derive("sign-out", "").open(&aad(req), sealed).ok()?;
-    postcard::from_bytes(&plain).ok()
+fn keys(oidc: &Oidc) -> PurposeKeys {
+    oidc.core.keys.derive(KeyPurpose::LogoutConfirmation, "")
 }

@@ -12,7 +12,11 @@ mod writer;
 use std::collections::HashMap;
 
 use keyraft_core::Error;
-use keyraft_crypto::{encoding, password::Hasher, seal::DataKey};
+use keyraft_crypto::{
+    encoding,
+    password::Hasher,
+    seal::{DataKey, KeyPurpose},
+};
 use keyraft_store::{
     Isolation,
     keycloak::{self, KeycloakSnapshot},
@@ -54,7 +58,7 @@ impl Digester {
     fn new(cx: &MigrationContext<'_>) -> Self {
         // Both change the rows that the same user becomes.
         let context = format!("{} {}", env!("CARGO_PKG_VERSION"), cx.realm.duplicate_emails_allowed);
-        Self(cx.keys.current().derive("migrated-user", &context))
+        Self(cx.keys.current().derive(KeyPurpose::MigratedUser, &context))
     }
 
     fn digest(&self, value: &impl Serialize) -> Result<Digest, Error> {

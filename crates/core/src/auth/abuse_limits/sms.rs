@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use keyraft_crypto::encoding;
+use keyraft_crypto::{encoding, seal::KeyPurpose};
 
 use super::{Action, Request, counters::Counter, settings::Limit};
 use crate::{Core, Error, RealmView, auth::challenge::ChallengeRecipient};
@@ -44,8 +44,8 @@ impl Core {
         let of_number = of(Limit::NumberSms).map(|mut counter| {
             let digits = &to.address.as_bytes()[to.address.len().saturating_sub(COUNTED_DIGITS)..];
             // Keeps phone numbers out of the Raft log.
-            let keys = self.keys.derive("sms-counter", realm.id.as_str());
-            counter.name.push_str(&encoding::base64url(&keys.current().keyed_hash(digits)));
+            let keys = self.keys.derive(KeyPurpose::SmsCounter, realm.id.as_str());
+            counter.name.push_str(&encoding::base64url(&keys.keyed_hash(digits)));
             counter
         });
         let counters: Vec<_> = [of(Limit::UserSms), of_number, of(Limit::AddressSms), of(Limit::RealmSms)]

@@ -1,13 +1,12 @@
 //! Keeps what a logout needs after its session has ended, sealed in the replicated map of pending data.
 
 use keyraft_cluster::command::{Command, CommandOutcome, PendingKind, PutPending};
+use keyraft_crypto::seal::KeyPurpose;
 use keyraft_model::{DurationMs, RealmId};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{Core, Error, auth::sessions::unexpected};
 
-/// The purpose of the key that seals the records.
-const PURPOSE: &str = "logout record";
 /// The maximum size of a sealed record, which is that of the map's values.
 const MAX_BYTES: usize = 16 << 10;
 
@@ -24,8 +23,7 @@ impl Core {
         lifespan: DurationMs,
     ) -> Result<(), Error> {
         let id = id_of(key);
-        let plain = serde_json::to_vec(record).map_err(|error| Error::Internal(error.to_string()))?;
-        let value = self.keys.derive(PURPOSE, "").seal_bytes(&aad(realm, &id), &plain);
+        let value = self.keys.derive(KeyPurpose::LogoutRecord, "").seal_binary(&aad(realm, &id), record);
         if value.len() > MAX_BYTES {
             return Err(Error::Invalid { field: "logout".into(), rule: "exceeds 16 KiB".into() });
         }
@@ -41,9 +39,8 @@ impl Core {
     ) -> Result<Option<T>, Error> {
         let id = id_of(key);
         let sealed = self.sessions.view().await?.pending(realm, &id, PendingKind::Saml);
-        let keys = self.keys.derive(PURPOSE, "");
-        let plain = sealed.and_then(|sealed| keys.open_bytes(&aad(realm, &id), &sealed).ok());
-        Ok(plain.and_then(|plain| serde_json::from_slice(&plain).ok()))
+        let keys = self.keys.derive(KeyPurpose::LogoutRecord, "");
+        Ok(sealed.and_then(|sealed| keys.open_binary(&aad(realm, &id), &sealed).ok()))
     }
 
     /// Removes a record. Returns `true` to the one caller that removed it.

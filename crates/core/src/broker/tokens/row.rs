@@ -1,13 +1,13 @@
 //! The two places in which a provider's tokens are stored.
 
 use keyraft_cluster::command::{OnceKey, OnceKind};
-use keyraft_crypto::{digest, seal::DataKeys};
+use keyraft_crypto::{
+    digest,
+    seal::{DataKeys, KeyPurpose},
+};
 use keyraft_federation::identity::Tokens;
 use keyraft_store::{Db, Error, Tx, broker_sessions, broker_tokens};
 use serde_json::{Value, json};
-
-/// The purpose of the key that seals the tokens.
-const PURPOSE: &str = "broker token";
 
 /// The key of stored tokens.
 pub enum StoredTokensKey {
@@ -34,15 +34,13 @@ impl StoredTokensKey {
 
     /// Encrypts a provider's tokens for this row.
     pub fn seal(&self, keys: &DataKeys, tokens: Tokens) -> String {
-        keys.derive(PURPOSE, "").seal(&self.aad(), Value::Object(tokens.0).to_string().as_bytes())
+        keys.derive(KeyPurpose::BrokerTokens, "").seal(&self.aad(), &Value::Object(tokens.0))
     }
 
     /// Reverses [`Self::seal`].
     pub fn open(&self, keys: &DataKeys, sealed: &str) -> Option<Tokens> {
-        let opened = keys.derive(PURPOSE, "").open(&self.aad(), sealed);
-        let opened =
-            opened.inspect_err(|error| tracing::warn!(%error, "failed to open stored broker tokens"));
-        serde_json::from_slice(&opened.ok()?).ok()
+        let opened = keys.derive(KeyPurpose::BrokerTokens, "").open(&self.aad(), sealed);
+        opened.inspect_err(|error| tracing::warn!(%error, "failed to open stored broker tokens")).ok()
     }
 
     /// Binds sealed tokens to their row.
