@@ -42,7 +42,7 @@ async fn own_account_operations_deny_everyone_but_that_user() {
 
         let shared = operations.share_own_resource(&album, &[], UnlistedScopes::Keep).await;
         assert_eq!(
-            matches!(shared, Err(SharingError::Core(Error::Denied(_)))),
+            matches!(shared, Err(SharingError::Failure(Error::Denied(_)))),
             is_denied,
             "{name}: {shared:?}"
         );
