@@ -5,9 +5,8 @@ mod dialect;
 use std::{borrow::Cow, ops::Range};
 
 use regex_lite::{Regex, RegexBuilder};
-use unicode_normalization::char::is_combining_mark;
 
-use self::dialect::{Anchor, FinalAnchor, LINE_TERMINATORS, Translation};
+use self::dialect::{FinalAnchor, LINE_TERMINATORS, Translation};
 use crate::{
     ErrorKind,
     error::Fallible,
@@ -41,8 +40,6 @@ struct Compiled {
     work_per_byte: usize,
     /// See [`Translation::has_end_marker`].
     has_end_marker: bool,
-    /// Whether the engine's `^` holds at the end of this text, where Java's never does.
-    has_false_line_start: bool,
 }
 
 impl<'s> Search<'s> {
@@ -70,20 +67,7 @@ impl<'s> Search<'s> {
 
     fn of_regex(text: &'s str, translation: &Translation, fuel: &'s Fuel) -> Fallible<Self> {
         let (regex, work_per_byte) = compile(&translation.text, fuel)?;
-        for anchor in &translation.anchors {
-            fuel.spend(text.len())?;
-            if is_placed_differently(*anchor, text) {
-                return Err(misplaced_anchor());
-            }
-        }
-
-        let has_empty_last_line = text.is_empty() || text.ends_with(LINE_TERMINATORS);
-        let compiled = Compiled {
-            regex,
-            work_per_byte,
-            has_end_marker: translation.has_end_marker,
-            has_false_line_start: has_empty_last_line && translation.anchors.contains(&Anchor::LineStart),
-        };
+        let compiled = Compiled { regex, work_per_byte, has_end_marker: translation.has_end_marker };
         Ok(Self { haystack: text.into(), needle: Needle::Regex(compiled), fuel })
     }
 
@@ -104,7 +88,7 @@ impl<'s> Search<'s> {
             Needle::Regex(compiled) => {
                 // Even a match nearby may need a look at all of the rest.
                 self.fuel.spend((rest.len() + STEP_WORK).saturating_mul(compiled.work_per_byte))?;
-                compiled.find_from(&self.haystack, start)?
+                compiled.find_from(&self.haystack, start)
             }
         })
     }
@@ -141,9 +125,9 @@ impl<'s> Search<'s> {
 }
 
 impl Compiled {
-    fn find_from(&self, text: &str, start: usize) -> Fallible<Option<Found>> {
+    fn find_from(&self, text: &str, start: usize) -> Option<Found> {
         let mut locations = self.regex.capture_locations();
-        let Some(whole) = self.regex.captures_read_at(&mut locations, text, start) else { return Ok(None) };
+        let whole = self.regex.captures_read_at(&mut locations, text, start)?;
         let mut range = whole.range();
         let mut groups: Groups =
             (0..locations.len()).map(|group| locations.get(group).map(|(start, end)| start..end)).collect();
@@ -154,22 +138,7 @@ impl Compiled {
             range.end = marker.start;
             groups[0] = Some(range.clone());
         }
-        // Only a match that reaches the end of the text can have relied on a `^` there.
-        if self.has_false_line_start && range.end == text.len() {
-            return Err(misplaced_anchor());
-        }
-        Ok(Some(Found { range, groups }))
-    }
-}
-
-/// Whether Java may place an anchor elsewhere in this text than the engine does.
-fn is_placed_differently(anchor: Anchor, text: &str) -> bool {
-    match anchor {
-        Anchor::InnerEnd => text.ends_with(LINE_TERMINATORS),
-        // The engine's lines end only with `\r` and `\n`.
-        Anchor::LineStart | Anchor::LineEnd => text.contains(['\u{85}', '\u{2028}', '\u{2029}']),
-        // Java counts a combining mark as part of the word before it.
-        Anchor::WordBoundary => text.contains(is_combining_mark),
+        Some(Found { range, groups })
     }
 }
 
@@ -212,10 +181,6 @@ fn compile(pattern: &str, fuel: &Fuel) -> Fallible<(Regex, usize)> {
 /// The message leaves out the engine's, which quotes the pattern.
 fn unsupported() -> Box<crate::Error> {
     ErrorKind::Unsupported.error("invalid, unsupported or too large regular expression")
-}
-
-fn misplaced_anchor() -> Box<crate::Error> {
-    ErrorKind::Unsupported.error("an anchor of the regular expression is not supported in this text")
 }
 
 fn translate(pattern: &str, flags: &str, final_anchor: FinalAnchor, fuel: &Fuel) -> Fallible<Translation> {

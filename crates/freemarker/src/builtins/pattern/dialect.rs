@@ -1,6 +1,9 @@
 //! Translates Java's regular expressions for the engine, which reads some of the same text differently.
 //!
 //! Only what is understood here is passed on, and the flags are applied here. Anything else refuses the pattern.
+//!
+//! In a few texts the engine places an anchor elsewhere than Java (`docs/reference/freemarker.md` lists them). Its answer stands
+//! there: a refusal that depends on the text would let one user's name or language break a login page.
 
 /// The characters that end a line in Java.
 pub(super) const LINE_TERMINATORS: [char; 5] = ['\n', '\r', '\u{85}', '\u{2028}', '\u{2029}'];
@@ -29,20 +32,6 @@ pub(super) struct Translation {
     pub(super) text: String,
     /// Whether its last group is that of [`FinalAnchor::BeforeTerminator`].
     pub(super) has_end_marker: bool,
-    pub(super) anchors: Vec<Anchor>,
-}
-
-/// An anchor that the engine places as Java does only in most texts.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Anchor {
-    /// A `$` that is not the last part of the pattern.
-    InnerEnd,
-    /// A `^` under the flag `m`.
-    LineStart,
-    /// A `$` under the flag `m`.
-    LineEnd,
-    /// A `\b` or `\B`.
-    WordBoundary,
 }
 
 /// Translates a pattern with FreeMarker's flags; `None` if it is invalid or not supported.
@@ -117,8 +106,8 @@ impl<'a> Parser<'a> {
                 self.flags = self.outer_flags.pop()?;
                 self.write(")");
             }
-            '^' if self.flags.has('m') => self.anchor(Anchor::LineStart, "(?mR:^)"),
-            '$' if self.flags.has('m') => self.anchor(Anchor::LineEnd, "(?mR:$)"),
+            '^' if self.flags.has('m') => self.write("(?mR:^)"),
+            '$' if self.flags.has('m') => self.write("(?mR:$)"),
             '^' => self.write(r"\A"),
             '$' => self.end_anchor(),
             '.' if self.flags.has('s') => self.write("(?s:.)"),
@@ -126,8 +115,8 @@ impl<'a> Parser<'a> {
             '[' => self.class()?,
             '\\' if self.eat("A") => self.write(r"\A"),
             '\\' if self.eat("z") => self.write(r"\z"),
-            '\\' if self.eat("b") => self.anchor(Anchor::WordBoundary, r"\b"),
-            '\\' if self.eat("B") => self.anchor(Anchor::WordBoundary, r"\B"),
+            '\\' if self.eat("b") => self.write(r"\b"),
+            '\\' if self.eat("B") => self.write(r"\B"),
             '\\' if self.eat("Q") => {
                 for character in self.quoted()?.chars() {
                     self.literal(character);
@@ -170,21 +159,12 @@ impl<'a> Parser<'a> {
     /// Translates a `$` without the flag `m`.
     fn end_anchor(&mut self) {
         self.skip_comments();
-        if !self.rest.is_empty() {
-            self.anchor(Anchor::InnerEnd, r"\z");
-        } else if self.final_anchor == FinalAnchor::BeforeTerminator {
+        if self.rest.is_empty() && self.final_anchor == FinalAnchor::BeforeTerminator {
             self.output.has_end_marker = true;
             self.write(&format!("(){AFTER_END}"));
         } else {
             self.write(r"\z");
         }
-    }
-
-    fn anchor(&mut self, anchor: Anchor, translated: &str) {
-        if !self.output.anchors.contains(&anchor) {
-            self.output.anchors.push(anchor);
-        }
-        self.write(translated);
     }
 
     /// Reads a greedy or reluctant quantifier, which may be absent. The engine checks its numbers.
