@@ -10,7 +10,7 @@ use keyraft_cluster::{
 use keyraft_model::DurationMs;
 
 use crate::common::{
-    self, CODE, alice,
+    self, alice,
     group::{Nodes, start_session, view, write_with_retries},
     redeem, sign_in, start,
 };
@@ -36,14 +36,26 @@ async fn write_on_one_node_is_visible_on_all() {
 async fn the_leader_dies_and_a_code_is_still_redeemed_once() {
     let mut nodes = Nodes::start(3).await;
     let leader = nodes.leader().await;
-    let session = sign_in(nodes.node(leader), &alice(), Some(CODE)).await;
+    let mut issued = Vec::new();
+    for number in 0..10 {
+        let code = [number; 32];
+        issued.push((code, sign_in(nodes.node(leader), &alice(), Some(code)).await));
+    }
 
     nodes.kill(leader);
-    // A client without a response retries, and could not distinguish its own redemption from another's.
-    nodes.leader().await;
     let others = nodes.running();
-    let first = write_with_retries(nodes.node(others[0]), redeem(session.sid.expose(), CODE)).await;
-    let second = write_with_retries(nodes.node(others[1]), redeem(session.sid.expose(), CODE)).await;
+
+    // A redemption that got no response may have been applied, and a retry would then count as reuse. So on a busy
+    // machine the test takes the next code instead, starting with the one that was committed last.
+    let (session, first, second) = loop {
+        let (code, session) = issued.pop().expect("both redemptions of some code get a response");
+        nodes.leader().await;
+        let first = nodes.node(others[0]).write(redeem(session.sid.expose(), code)).await;
+        let second = nodes.node(others[1]).write(redeem(session.sid.expose(), code)).await;
+        if let (Ok(first), Ok(second)) = (first, second) {
+            break (session, first, second);
+        }
+    };
 
     assert!(
         matches!(&first, CommandOutcome::Redeemed(one) if matches!(**one, RedemptionOutcome::Redeemed { .. })),
