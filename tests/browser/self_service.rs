@@ -52,8 +52,8 @@ impl Journey<'_> {
         browser.fill("#value", "acme.example").await?;
         browser.press("#add button").await?;
         self.look("claim").await?;
-        let name = browser.text(".copyable dd:nth-of-type(1)").await?;
-        let value = browser.text(".copyable dd:nth-of-type(2)").await?;
+        let name = browser.text(".copyable dd:nth-of-type(1) code").await?;
+        let value = browser.text(".copyable dd:nth-of-type(2) code").await?;
         let mut command = Command::new(find_program("dnsmasq").context("no dnsmasq")?);
         command
             .args(["--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts"])
