@@ -83,7 +83,7 @@ pub struct EventFilter {
 pub struct HourlyCount {
     /// The start of the hour.
     pub hour: UnixMs,
-    /// What the events have in common.
+    /// The group to which the counted events belong.
     pub group: EventGroup,
     /// The number of events.
     pub count: i64,

@@ -227,7 +227,7 @@ pub(super) struct LimitDefinition {
     pub(super) kind: LimitKind,
 }
 
-/// What has a counter of its own. A caller may divide it further, by client, phone number or organization.
+/// The entity that has a counter of its own. A caller may divide it further, by client, phone number or organization.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum CounterScope {
     Realm,
@@ -264,7 +264,7 @@ enum Networks {
     Unshared,
 }
 
-/// What a limit counts. It decides whose share of the replicated state the counters take, and what happens when that is full.
+/// The counted act. It decides whose share of the replicated state the counters take, and what happens when that is full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LimitKind {
     /// Logins, registrations, changes and their emails.

@@ -7,7 +7,7 @@
 
 /// The characters that end a line in Java.
 pub(super) const LINE_TERMINATORS: [char; 5] = ['\n', '\r', '\u{85}', '\u{2028}', '\u{2029}'];
-/// What may follow Java's `$`: nothing, or one line terminator.
+/// The text that may follow Java's `$`: nothing, or one line terminator.
 const AFTER_END: &str = "(?:(?mR:$)(?:\r\n|[\r\n])|[\u{85}\u{2028}\u{2029}])?\\z";
 
 /// Java's POSIX classes. The engine has them in lower case.
