@@ -2,7 +2,10 @@
 
 mod bounds;
 mod epochs;
+mod evictions;
 mod reloads;
+mod sweeps;
+mod writes;
 
 use keyraft_model::{DurationMs, UnixMs};
 
@@ -34,6 +37,22 @@ fn durable() -> TestMachine {
 
 fn key(sid: &str) -> RowKey {
     RowKey::Session { sid: sid.into(), kind: SessionKind::Online }
+}
+
+/// Builds a fence that ends the online sessions of a scope.
+fn fence(scope: FenceScope) -> Command {
+    Command::EndBefore { scope, kinds: vec![SessionKind::Online] }
+}
+
+/// Ticks for as long as the state reports work, as the leader does.
+fn finish_due_work(machine: &mut TestMachine, after: i64) {
+    for _ in 0..100 {
+        if !machine.state.is_due(UnixMs(NOON.0 + after)) {
+            return;
+        }
+        machine.tick(after);
+    }
+    panic!("work is still due after 100 entries");
 }
 
 /// Simulates the leader writing and marking all dirty rows, and returns them.

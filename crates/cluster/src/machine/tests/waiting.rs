@@ -2,7 +2,7 @@
 
 use keyraft_model::{DurationMs, UnixMs};
 
-use super::kit::*;
+use super::{kit::*, properties::through_snapshot};
 use crate::{
     command::{
         ChangedEntity, Command, CommandOutcome, DeviceDecision, Durability, EndAndNotify, EndUser,
@@ -330,6 +330,22 @@ fn entity_change_invalidates_older_versions() {
     assert_eq!(changes.of("user", &lab(), "2").unwrap().seq, 1);
     assert_eq!(changes.of("client", &lab(), "1"), None);
     assert_eq!(changes.of("user", &"other".into(), "1"), None);
+}
+
+#[test]
+fn entity_changes_are_numbered_by_command_and_survive_a_snapshot() {
+    let mut machine = TestMachine::default();
+    let client = ChangedEntity { kind: "client".into(), ..changed(3, 1) };
+    machine.at(0, Command::Changed { entries: vec![changed(1, 1), changed(2, 1)] });
+    let earlier = machine.state.changes.clone();
+
+    machine.at(0, Command::Changed { entries: vec![client] });
+
+    let changes = &machine.state.changes;
+    assert_eq!((changes.seq(), changes.forgotten()), (2, 0));
+    assert_eq!(["user", "client", "group"].map(|kind| changes.last_of_kind(kind)), [1, 2, 0]);
+    assert_eq!(through_snapshot(&machine.state).changes, *changes);
+    assert_ne!(earlier, *changes);
 }
 
 #[test]
