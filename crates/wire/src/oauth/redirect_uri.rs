@@ -537,9 +537,13 @@ mod tests {
         for good in ["https://a.test", "https://a.test/x", "https://a.test?x", "https://a.test:8443/x"] {
             assert!(allow(&["https://a.test*"], good), "{good}");
         }
-        for bad in
-            ["https://a.test.evil", "https://a.test@evil", "https://a.test:x@evil", "https://a.test-evil/"]
-        {
+        for bad in [
+            "https://a.test.evil",
+            "https://a.test@evil",
+            "https://a.test:x@evil",
+            "https://a.test-evil/",
+            "https://a.test:/x",
+        ] {
             assert!(!allow(&["https://a.test*"], bad), "{bad}");
         }
         assert!(allow(&["http://localhost:*"], "http://localhost:5000/x"));
@@ -555,6 +559,81 @@ mod tests {
         for script in ["javascript:alert(1)", "JavaScript:alert(1)", "data:text/html,x", "VBSCRIPT:x"] {
             assert!(!allow(&[script, "*", "javascript:*", "data:*"], script), "{script}");
         }
+    }
+
+    #[test]
+    fn malformed_scheme_is_rejected_even_if_registered() {
+        // RFC 3986 section 3.1: a letter, then letters, digits, `+`, `-` and `.`.
+        for (case, uri, expected) in [
+            ("every kind of character", "web+my-app.v2:/cb", true),
+            ("a leading digit", "2app:/cb", false),
+            ("an underscore", "my_app:/cb", false),
+            ("no scheme", ":/cb", false),
+            ("a colon in a relative path", "app.test/cb:x", false),
+        ] {
+            assert_eq!(allow(&[uri], uri), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn web_uri_without_a_host_is_rejected_under_any_wildcard() {
+        for scheme in ["http", "https"] {
+            for (case, rest, expected) in [
+                ("a host", "//app.test/cb", true),
+                ("no slash", "app.test/cb", false),
+                ("one slash", "/app.test/cb", false),
+                ("three slashes", "///app.test/cb", false),
+                ("only a port", "//:8443/cb", false),
+            ] {
+                assert_eq!(allow(&["*"], &format!("{scheme}:{rest}")), expected, "{scheme}: {case}");
+            }
+        }
+    }
+
+    #[test]
+    fn exact_matching_allows_only_the_registered_uri_and_any_loopback_port() {
+        const WEB_APP: &str = "https://a.test/cb";
+        const NATIVE_APP: &str = "http://127.0.0.1/cb";
+
+        for (case, pattern, uri, expected) in [
+            ("the same URI", WEB_APP, WEB_APP, true),
+            ("a relative pattern", "/cb", WEB_APP, true),
+            ("another host", WEB_APP, "https://b.test/cb", false),
+            ("a longer path", WEB_APP, "https://a.test/cb/", false),
+            ("an added query", WEB_APP, "https://a.test/cb?x=1", false),
+            ("an added fragment", WEB_APP, "https://a.test/cb#x", false),
+            ("an added port", WEB_APP, "https://a.test:8443/cb", false),
+            ("a URI under a wildcard", "https://a.test/*", WEB_APP, false),
+            ("the wildcard itself", "https://a.test/*", "https://a.test/*", false),
+            ("a response parameter", "https://a.test/cb?code=1", "https://a.test/cb?code=1", false),
+            ("a script", "javascript:x", "javascript:x", false),
+            ("a loopback port", NATIVE_APP, "http://127.0.0.1:4711/cb", true),
+            ("another loopback port", "http://[::1]:3000/cb", "http://[::1]:4711/cb", true),
+            ("another loopback host", NATIVE_APP, "http://localhost:4711/cb", false),
+            ("another loopback path", NATIVE_APP, "http://127.0.0.1:4711/other", false),
+        ] {
+            let uris = RedirectUris { patterns: &[pattern.to_owned()], root_url: "https://a.test" };
+
+            assert_eq!(uris.allow_exactly(uri), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn web_origins_are_the_distinct_origins_of_the_http_and_https_patterns() {
+        let patterns = [
+            "https://a.test/cb",
+            "https://a.test/other/*",
+            "https://a.test:8443/cb",
+            "http://a.test?x=1",
+            "/relative/*",
+            "com.example.app:/cb",
+            "*",
+        ]
+        .map(str::to_owned);
+
+        let origins = RedirectUris { patterns: &patterns, root_url: "https://root.test/app" }.origins();
+
+        assert_eq!(origins, ["https://a.test", "https://a.test:8443", "http://a.test", "https://root.test"]);
     }
 
     #[test]
