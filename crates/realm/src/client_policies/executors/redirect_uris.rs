@@ -194,3 +194,6 @@ fn has_port(uri: &str) -> bool {
     let port = authority.and_then(|authority| authority.rsplit_once(':'));
     port.is_some_and(|(_, port)| port.parse::<u16>().is_ok())
 }
+
+#[cfg(test)]
+mod tests;
