@@ -3,6 +3,8 @@
 mod permission;
 mod principal;
 pub mod privileges;
+#[cfg(test)]
+mod tests;
 
 use std::{
     collections::{BTreeSet, HashMap},

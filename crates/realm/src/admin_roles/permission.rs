@@ -296,3 +296,6 @@ impl Permission {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;
