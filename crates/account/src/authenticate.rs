@@ -16,6 +16,7 @@ use keyraft_core::{
 };
 use keyraft_crypto::random;
 use keyraft_gateway::Gateway;
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, PageError, RefusalReason, client_attribute};
 use keyraft_realm::{authz, client_policies};
 use keyraft_web::{
@@ -65,6 +66,7 @@ impl<S: Send + Sync> FromRequestParts<S> for PageRequest {
 }
 
 /// Authenticates a request for a page, and checks the page's roles. The error is the response to send.
+#[boxed_future]
 pub(crate) async fn authenticate<'a>(
     gateway: &Gateway,
     request: &'a PageRequest,
@@ -130,14 +132,12 @@ pub(crate) async fn authenticate<'a>(
     if has_own_login(&realm, &console.client) && !identity.session.clients.contains_key(&console.client.id) {
         return Err(sign_in());
     }
-    Box::pin(gateway.replace_migrated_cookie(&realm, &issuer, &identity, &mut cookies))
-        .await
-        .map_err(failed)?;
+    gateway.replace_migrated_cookie(&realm, &issuer, &identity, &mut cookies).await.map_err(failed)?;
     let account = Account::new(gateway, realm.clone(), user.clone(), &request.origin)
         .with_roles(&client.client, authz::held_roles(&realm, &user));
     let t = with_frame(&realm, request, Some(&user), |frame| frame.t.clone());
     let outcome = Outcome::take(&mut cookies);
-    let has_api_keys = place == Place::ApiKeys || Box::pin(gateway.has_api_key_clients(&realm)).await;
+    let has_api_keys = place == Place::ApiKeys || gateway.has_api_key_clients(&realm).await;
     let signed_in = SignedInUser {
         request,
         place,

@@ -4,6 +4,7 @@ use axum::{extract::State, response::Response};
 use http::StatusCode;
 use keyraft_core::Error;
 use keyraft_gateway::Gateway;
+use keyraft_macros::boxed_future;
 use keyraft_model::PageError;
 use keyraft_web::{Fields, csrf};
 
@@ -24,13 +25,13 @@ pub(crate) async fn serve(
     place: Place,
     form: Option<Fields>,
 ) -> Response {
-    let signed_in = match Box::pin(authenticate(&gateway, &request, place)).await {
+    let signed_in = match authenticate(&gateway, &request, place).await {
         Ok(signed_in) => signed_in,
         Err(response) => return *response,
     };
     let result = match &form {
-        None => Box::pin(show(&signed_in)).await,
-        Some(form) => Box::pin(submit(&signed_in, form)).await,
+        None => show(&signed_in).await,
+        Some(form) => submit(&signed_in, form).await,
     };
     result.unwrap_or_else(|error| match error {
         Error::Denied(reason) => signed_in.error_page(StatusCode::FORBIDDEN, PageError::AccessDenied, reason),
@@ -40,6 +41,7 @@ pub(crate) async fn serve(
     })
 }
 
+#[boxed_future]
 async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error> {
     match signed_in.place {
         Place::Security => security::show(signed_in).await,
@@ -55,6 +57,7 @@ async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error> {
     }
 }
 
+#[boxed_future]
 async fn submit(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<Response, Error> {
     // CSRF protection: ignores a form from another site or from an earlier login.
     if !csrf::matches(&signed_in.identity.state_checker, form.get(csrf::FIELD)) {

@@ -133,5 +133,5 @@ async fn serve_api(
 ) -> Response {
     let PageRequest { realm, query, origin, headers, .. } = request;
     let request = rest::ApiRequest { realm, rest, method, uri, query, origin, headers, body: Bytes::new() };
-    Box::pin(rest::serve(gateway, request, body)).await
+    rest::serve(gateway, request, body).await
 }

@@ -18,6 +18,7 @@ use axum::{
 use http::{Method, StatusCode};
 use keyraft_core::{Error, UserRecord};
 use keyraft_gateway::Gateway;
+use keyraft_macros::boxed_future;
 use keyraft_model::{PageError, organization::self_service::SelfServicePart};
 use keyraft_web::{
     CookieJar, Fields, Form, Messages, Notice, csrf, extract::query_value, page::redirect, pages::ErrorCause,
@@ -81,7 +82,7 @@ struct Visitor<'a> {
 
 /// Shows a page, or handles its form.
 pub(crate) async fn serve(State(gateway): State<Gateway>, request: PageRequest, body: Request) -> Response {
-    let visitor = match Box::pin(identify(&gateway, &request)).await {
+    let visitor = match identify(&gateway, &request).await {
         Ok(visitor) => visitor,
         Err(response) => return *response,
     };
@@ -98,12 +99,12 @@ pub(crate) async fn serve(State(gateway): State<Gateway>, request: PageRequest, 
             Ok(Form(form)) if !csrf::matches(&visitor.secret, form.get(csrf::FIELD)) => {
                 Ok(visitor.redirect(view, Outcome::OUT_OF_DATE))
             }
-            Ok(Form(form)) => Box::pin(forms::submit(&visitor, view, &form)).await,
+            Ok(Form(form)) => forms::submit(&visitor, view, &form).await,
             Err(response) => return response,
         }
     } else {
         let notice = visitor.outcome.map(|outcome| outcome.notice(&visitor.t));
-        Box::pin(visitor.show(view, notice, &Fields::default())).await
+        visitor.show(view, notice, &Fields::default()).await
     };
     result.unwrap_or_else(|error| match error {
         Error::Denied(reason) => visitor.error_page(StatusCode::FORBIDDEN, PageError::AccessDenied, reason),
@@ -112,11 +113,12 @@ pub(crate) async fn serve(State(gateway): State<Gateway>, request: PageRequest, 
 }
 
 /// Returns the customer behind a request. The error is the response to send.
+#[boxed_future]
 async fn identify<'a>(gateway: &Gateway, request: &'a PageRequest) -> Result<Visitor<'a>, Box<Response>> {
-    if let Some(holder) = Box::pin(link::holder(gateway, request)).await? {
+    if let Some(holder) = link::holder(gateway, request).await? {
         return Ok(holder);
     }
-    let signed_in = Box::pin(authenticate(gateway, request, Place::Organization)).await?;
+    let signed_in = authenticate(gateway, request, Place::Organization).await?;
     let session = Some(&*signed_in.identity.session);
     let customer = signed_in.account.customer(session, request.query.filled("org")).await.map_err(
         |error| match error {
@@ -185,6 +187,7 @@ impl Visitor<'_> {
     }
 
     /// Renders a page. `typed` is the form that was refused, whose values stay.
+    #[boxed_future]
     async fn show(&self, view: View, notice: Option<Notice<'_>>, typed: &Fields) -> Result<Response, Error> {
         let content = views::content(self, view, typed).await?;
         Ok(self.render(view, notice, &content))

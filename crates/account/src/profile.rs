@@ -9,6 +9,7 @@ use keyraft_login::{
     pages::{FieldOption, ProfileControl, ProfileField},
     profile_form::{self, ProfileForm},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     MultiAttributes,
     user_attribute::{EMAIL, LOCALE, USERNAME},
@@ -92,7 +93,7 @@ pub(crate) async fn save(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<
         return Ok(render(signed_in, &submitted, &[fault(LOCALE, "error-invalid-value")]));
     }
 
-    let awaits_link = match Box::pin(request_address(signed_in, &submitted)).await? {
+    let awaits_link = match request_address(signed_in, &submitted).await? {
         Ok(awaits_link) => awaits_link,
         Err(faults) => return Ok(render(signed_in, &submitted, &faults)),
     };
@@ -119,6 +120,7 @@ pub(crate) async fn save(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<
 }
 
 /// Sends a link to the form's address if that must be confirmed first, and returns whether it did.
+#[boxed_future]
 async fn request_address(
     signed_in: &SignedInUser<'_>,
     submitted: &MultiAttributes,

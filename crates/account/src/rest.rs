@@ -20,6 +20,7 @@ use axum::{
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use keyraft_core::Error;
 use keyraft_gateway::Gateway;
+use keyraft_macros::boxed_future;
 use keyraft_oidc::bearer::{self, Bearer, BearerError};
 use keyraft_web::{
     Fields, Locales, Messages, RequestOrigin,
@@ -97,6 +98,7 @@ impl ApiError {
 }
 
 /// Handles a request.
+#[boxed_future]
 pub(crate) async fn serve(gateway: &Gateway, request: ApiRequest, body: Request) -> Response {
     if request.method == Method::OPTIONS {
         return bearer::preflight(&request.headers, METHODS);
@@ -150,7 +152,7 @@ async fn authenticate(gateway: &Gateway, request: ApiRequest) -> Result<ApiConte
     let account = Account::new(gateway, bearer.realm.clone(), bearer.user.clone(), &request.origin)
         .with_roles(&account.client, held);
     // A service that received a token for its own audience must not manage the account with it.
-    if !account.has_any_role() || !Box::pin(bearer.is_for(gateway.oidc(), &request.origin, ACCOUNT)).await? {
+    if !account.has_any_role() || !bearer.is_for(gateway.oidc(), &request.origin, ACCOUNT).await? {
         return Err(unauthorized());
     }
     for console in [ACCOUNT, super::authenticate::CLIENT] {
@@ -193,9 +195,9 @@ async fn route(cx: &ApiContext) -> Result<Reply, ApiError> {
         ("DELETE", ["linked-accounts", alias]) => links::remove(cx, alias).await,
         ("GET" | "HEAD", ["groups"]) => profile::groups(cx).await,
         ("GET" | "HEAD", ["organizations"]) => profile::organizations(cx),
-        (_, ["organizations", alias, below @ ..]) => Box::pin(organization::route(cx, alias, below)).await,
+        (_, ["organizations", alias, below @ ..]) => organization::route(cx, alias, below).await,
         ("GET" | "HEAD", ["supportedLocales"]) => Ok(profile::locales(cx)),
-        (_, ["resources", below @ ..]) => Box::pin(resources::route(cx, below)).await,
+        (_, ["resources", below @ ..]) => resources::route(cx, below).await,
         ("GET" | "HEAD" | "POST" | "PUT" | "DELETE", _) => Err(ApiError::not_found()),
         _ => Err(ApiError::status(StatusCode::METHOD_NOT_ALLOWED)),
     }

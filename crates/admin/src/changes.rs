@@ -4,6 +4,7 @@
 
 use axum::body::Bytes;
 use keyraft_core::identity::audit::changes;
+use keyraft_macros::boxed_future;
 use serde_json::Value;
 
 use crate::{
@@ -62,6 +63,7 @@ async fn read(operation: Operation, cx: Context) -> Option<Value> {
 
 impl Before {
     /// Reads the object of a write; `None` unless it is configuration and the realm stores admin events.
+    #[boxed_future]
     pub(crate) async fn read(cx: &Context, route: &Route) -> Option<Self> {
         if !cx.realm.event_settings().admin_events_enabled || !is_recorded(route) {
             return None;
@@ -74,6 +76,7 @@ impl Before {
     }
 
     /// Reads the object again and stores the difference. The write has succeeded, so a failure is only logged.
+    #[boxed_future]
     pub(crate) async fn record(self) {
         let Self { mut cx, read: operation, class, renamed, value: before } = self;
         let Ok(Some(realm)) = cx.gateway.realm_by_id(&cx.realm.id).await else { return };

@@ -5,6 +5,7 @@ use keyraft_core::{
     identity::actor::{Actor, AdminResource, EntityCollection, PermissionTarget},
 };
 use keyraft_gateway::Gateway;
+use keyraft_macros::boxed_future;
 use keyraft_model::RoleId;
 use keyraft_realm::admin_roles::Permission;
 
@@ -14,6 +15,7 @@ use crate::{
 };
 
 /// Whether a grant gives the route's permission on the entity in its path.
+#[boxed_future]
 pub(crate) async fn admits(
     gateway: &Gateway,
     realm: &RealmView,

@@ -123,7 +123,7 @@ async fn dispatch(
         Match::WrongMethod => return Err(missing_parent().await?.unwrap_or_else(Error::wrong_method)),
     };
     let is_delegated = !actor.has(route.permission);
-    if is_delegated && !Box::pin(delegation::admits(gateway, &realm, &actor, route, &parameters)).await? {
+    if is_delegated && !delegation::admits(gateway, &realm, &actor, route, &parameters).await? {
         return Err(denied(gateway, &realm, &actor, &parameters).await?);
     }
     let Some(operation) = route.operation else { return Err(unbuilt::not_implemented(route)) };
@@ -144,15 +144,14 @@ async fn dispatch(
         origin,
     };
     if context.writes {
-        context.body =
-            Box::pin(request_body::read(&context, route, Request::from_parts(parts, body))).await?;
+        context.body = request_body::read(&context, route, Request::from_parts(parts, body)).await?;
     }
-    let before = Box::pin(Before::read(&context, route)).await;
+    let before = Before::read(&context, route).await;
     let request_body = context.body.clone();
     let reply = operation(context).await.map_err(|error| error.explained_for(&request_body))?;
     let mut response = reply.into_response();
     if let Some(before) = before {
-        Box::pin(before.record()).await;
+        before.record().await;
     }
     if routes::sends_no_cache(route) {
         response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));

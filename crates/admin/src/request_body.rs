@@ -2,6 +2,7 @@
 
 use axum::{body::Bytes, extract::Request};
 use keyraft_core::identity::actor::AdminResource;
+use keyraft_macros::boxed_future;
 use keyraft_realm::admin_roles::Permission;
 use keyraft_web::body::{self, BodyError, BodyLimit};
 
@@ -30,6 +31,7 @@ pub(crate) fn limit(route: &Route) -> BodyLimit {
 
 /// Reads the body of a write. It first checks the permissions that the route table cannot express, so that a caller
 /// who will be refused occupies no memory.
+#[boxed_future]
 pub(crate) async fn read(cx: &Context, route: &Route, request: Request) -> Result<Bytes, Error> {
     let mut limit = limit(route);
     match route.path {

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use http::{Method, StatusCode};
 use keyraft_core::identity::fine_grained;
+use keyraft_macros::boxed_future;
 use keyraft_management::authorization::policy_providers;
 use keyraft_model::{authorization::Rule, script::ScriptCatalog};
 use keyraft_realm::admin_roles::REALM_MANAGEMENT;
@@ -60,6 +61,7 @@ pub(crate) fn defer(client: &Client, body: &mut Value) {
 }
 
 /// Applies the settings of each client that has them in the file.
+#[boxed_future]
 pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     for client in pass.realm.objects(|realm| &realm.clients) {
         let name = client.full.key();

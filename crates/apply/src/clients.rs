@@ -3,6 +3,7 @@
 use anyhow::Context as _;
 use http::{Method, StatusCode};
 use keyraft_core::identity::fine_grained;
+use keyraft_macros::boxed_future;
 use keyraft_model::{client_attribute, saml_attribute};
 use keyraft_realm::representation::{
     client::{DERIVED, OBSOLETE, RELATIONS},
@@ -52,6 +53,7 @@ pub(crate) fn is_built_in(pass: &Pass<'_>, client_id: &str) -> bool {
 }
 
 /// Applies the clients that exist, and marks those to prune.
+#[boxed_future]
 pub(crate) async fn update(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let realm = pass.realm;
     for client in realm.objects(|realm| &realm.clients) {
@@ -203,6 +205,7 @@ async fn overrides(
 }
 
 /// Creates the missing clients, each complete with its flow overrides, mappers, scopes and roles.
+#[boxed_future]
 pub(crate) async fn create(pass: &mut Pass<'_>, has_policies: bool) -> anyhow::Result<()> {
     for client in pass.realm.objects(|realm| &realm.clients) {
         let full = client.full;

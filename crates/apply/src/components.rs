@@ -3,6 +3,7 @@
 mod pairing;
 
 use anyhow::ensure;
+use keyraft_macros::boxed_future;
 use keyraft_management::{
     components::{provider, takes},
     workflows::is_internal,
@@ -45,6 +46,7 @@ pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 }
 
 /// Reconciles the user federation providers. The groups and roles that their mappers name must exist.
+#[boxed_future]
 pub(crate) async fn federation(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     if !pass.realm.full.components.get(USER_STORAGE).is_present() {
         return Ok(());
@@ -70,6 +72,7 @@ async fn families(pass: &mut Pass<'_>, is_federation: bool) -> anyhow::Result<()
     Ok(())
 }
 
+#[boxed_future]
 async fn family(pass: &mut Pass<'_>, family: &Family<'_>) -> anyhow::Result<()> {
     let Family { kind, parent, in_file, .. } = *family;
     let mut unmatched: Vec<Component> =
@@ -96,7 +99,7 @@ async fn family(pass: &mut Pass<'_>, family: &Family<'_>) -> anyhow::Result<()> 
         let Some(parent) = &id else { continue };
         for (kind, wanted) in wanted.sub_components.iter() {
             let in_file = in_file.and(wanted.as_option());
-            Box::pin(self::family(pass, &Family { kind, parent, wanted, in_file, has_new_parent })).await?;
+            self::family(pass, &Family { kind, parent, wanted, in_file, has_new_parent }).await?;
         }
     }
     // An import generates keys for an empty list, so that list is no reason to delete them.

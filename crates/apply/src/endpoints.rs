@@ -1,6 +1,7 @@
 //! Webhooks and hooks, which a file has as realm attributes.
 
 use anyhow::Context as _;
+use keyraft_macros::boxed_future;
 use keyraft_model::{Attributes, HookKind, realm_attribute::LOGIN_HOOK, secrets::is_placeholder};
 use keyraft_realm::{
     endpoints::{SignedEndpoint, attributes},
@@ -16,10 +17,12 @@ use super::{
     pass::Pass,
 };
 
+#[boxed_future]
 pub(crate) async fn webhooks(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     reconcile::<Webhook>(pass, "webhooks", "WebhookRepresentation", |stored| &stored.id).await
 }
 
+#[boxed_future]
 pub(crate) async fn hooks(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     reconcile::<Hook>(pass, "hooks", "HookRepresentation", |stored| &stored.name).await
 }

@@ -10,6 +10,7 @@ use std::collections::HashSet;
 
 use anyhow::{bail, ensure};
 use http::Method;
+use keyraft_macros::boxed_future;
 use serde_json::{Value, json};
 
 pub(crate) use self::read::steps_path;
@@ -36,6 +37,7 @@ const HIDDEN: &str = "saml ecp";
 /// The characters that the admin API refuses in an alias.
 const RESERVED: &str = ":/?#@!$&()*+,;=[]\\";
 
+#[boxed_future]
 pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let file = &pass.realm.file;
     if !file.authentication_flows.is_present() && !file.authenticator_config.is_present() {
@@ -284,6 +286,7 @@ async fn apply_edit(pass: &mut Pass<'_>, top: &Flow, edit: &Edit<'_>) -> anyhow:
 }
 
 /// Deletes the flows that the file omits, except built-in ones and those that are still in use.
+#[boxed_future]
 pub(crate) async fn prune(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let wanted = &pass.realm.full.authentication_flows;
     if !pass.prunes || !pass.realm.file.authentication_flows.is_present() || pass.mode == Mode::Describe {

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use http::Method;
+use keyraft_macros::boxed_future;
 use keyraft_realm::representation::group::{DERIVED, RELATIONS};
 use serde_json::json;
 
@@ -51,6 +52,7 @@ pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 
 impl Tree<'_> {
     /// Applies the children of the group at the path `parent`, which the API lists at `children`.
+    #[boxed_future]
     pub(crate) async fn level(
         &mut self,
         pass: &mut Pass<'_>,
@@ -84,7 +86,7 @@ impl Tree<'_> {
             // A group that was copied from the API's list has an empty `subGroups` even if it has children.
             let is_truncated = group.sub_groups.is_empty() && group.sub_group_count > Some(0);
             if group.sub_groups.is_present() && !is_truncated {
-                Box::pin(self.level(pass, &path, &format!("{at}/children"), &group.sub_groups)).await?;
+                self.level(pass, &path, &format!("{at}/children"), &group.sub_groups).await?;
             }
         }
         if pass.prunes {

@@ -39,6 +39,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 use keyraft_crypto::password::Hasher;
+use keyraft_macros::boxed_future;
 use keyraft_management::recommended::{Recommendation, labels};
 use keyraft_model::UnixMs;
 use keyraft_realm::admin_roles::MASTER;
@@ -102,6 +103,7 @@ fn name_of(realm: &Representation) -> &str {
 }
 
 /// Applies the realms and prints the changes.
+#[boxed_future]
 pub async fn apply_all(
     server: &mut AdminClient,
     realms: Vec<Representation>,

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use http::Method;
+use keyraft_macros::boxed_future;
 use keyraft_realm::representation::organization::{LinkRepresentation, MemberRepresentation, RELATIONS};
 use serde_json::{Value, json};
 
@@ -25,6 +26,7 @@ fn separate_fields() -> Vec<&'static str> {
     [RELATIONS, &["id"]].concat()
 }
 
+#[boxed_future]
 pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let wanted = &pass.realm.full.organizations;
     if wanted.is_empty() && !(pass.prunes && pass.realm.file.organizations.is_present()) {

@@ -4,6 +4,7 @@ use std::{borrow::Cow, collections::VecDeque};
 
 use anyhow::Context as _;
 use http::{Method, StatusCode};
+use keyraft_macros::boxed_future;
 use keyraft_transfer::import::preview::ImportPreview;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -88,11 +89,11 @@ impl<'a> Pass<'a> {
         if self.mode == Mode::Describe {
             self.plan.create(&format!("realm {}", self.realm.name()));
         }
-        Box::pin(self.policy_stages()).await?;
-        Box::pin(self.content_stages()).await?;
+        self.policy_stages().await?;
+        self.content_stages().await?;
         self.delete_marked().await?;
         roles::prune(self).await?;
-        Box::pin(flows::prune(self)).await?;
+        flows::prune(self).await?;
         settings::enable(self).await
     }
 
@@ -118,44 +119,46 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
+    #[boxed_future]
     async fn policy_stages(&mut self) -> anyhow::Result<()> {
         roles::realm_roles(self).await?;
-        Box::pin(endpoints::hooks(self)).await?;
+        endpoints::hooks(self).await?;
         scopes::definitions(self).await?;
-        Box::pin(flows::reconcile(self)).await?;
+        flows::reconcile(self).await?;
         actions::reconcile(self).await?;
         components::reconcile(self).await?;
         settings::reconcile(self).await?;
         if self.adds_recovery_codes && self.mode != Mode::Describe {
-            Box::pin(recommended::accept_recovery_codes(self)).await?;
+            recommended::accept_recovery_codes(self).await?;
         }
-        Box::pin(endpoints::webhooks(self)).await?;
+        endpoints::webhooks(self).await?;
         localization::reconcile(self).await
     }
 
+    #[boxed_future]
     async fn content_stages(&mut self) -> anyhow::Result<()> {
         // A realm's first policies apply to its clients as an import's do: not to the file's own changes.
         let has_policies = policies::are_enforced(self).await?;
         if has_policies {
             policies::reconcile(self).await?;
         }
-        Box::pin(clients::update(self)).await?;
+        clients::update(self).await?;
         if !has_policies {
             policies::reconcile(self).await?;
         }
-        Box::pin(clients::create(self, has_policies)).await?;
+        clients::create(self, has_policies).await?;
         roles::client_roles(self).await?;
         roles::composites(self).await?;
         scopes::mappings(self).await?;
         groups::reconcile(self).await?;
-        Box::pin(components::federation(self)).await?;
+        components::federation(self).await?;
         providers::reconcile(self).await?;
-        Box::pin(users::reconcile(self)).await?;
-        Box::pin(provisioning::reconcile(self)).await?;
-        Box::pin(organizations::reconcile(self)).await?;
-        Box::pin(authorization::reconcile(self)).await?;
+        users::reconcile(self).await?;
+        provisioning::reconcile(self).await?;
+        organizations::reconcile(self).await?;
+        authorization::reconcile(self).await?;
         // Last, so that the roles and groups that they name exist.
-        Box::pin(workflows::reconcile(self)).await
+        workflows::reconcile(self).await
     }
 
     pub(crate) fn writes(&self) -> bool {
@@ -178,12 +181,9 @@ impl<'a> Pass<'a> {
     }
 
     /// Sends a change unless the pass is dry. Returns the ID of a created object.
+    #[boxed_future]
     pub(crate) async fn write(&mut self, method: Method, path: &str, body: &Value) -> anyhow::Result<String> {
-        if self.writes() {
-            Box::pin(self.server.write(method, path, body)).await
-        } else {
-            Ok(PLANNED.to_owned())
-        }
+        if self.writes() { self.server.write(method, path, body).await } else { Ok(PLANNED.to_owned()) }
     }
 
     /// Replaces an object. Fields that an import has stored and the admin API refuses are left out of the request.

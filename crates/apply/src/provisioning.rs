@@ -1,11 +1,13 @@
 //! The provisioning of clients, which a file has as realm attributes.
 
 use anyhow::Context as _;
+use keyraft_macros::boxed_future;
 use keyraft_realm::provisioning::{self, Settings};
 use serde_json::json;
 
 use super::{endpoints::attributes_in_file, pass::Pass};
 
+#[boxed_future]
 pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let targets = provisioning::take(&mut attributes_in_file(pass)).context("provisioning")?;
     for (client_id, wanted) in targets {

@@ -1,6 +1,7 @@
 //! Adds the recommended settings to a file, and finds those that a realm will still lack.
 
 use http::Method;
+use keyraft_macros::boxed_future;
 use keyraft_management::recommended::{self, Recommendation};
 use keyraft_realm::flows::providers::{self, Authenticator};
 use keyraft_transfer::realm_data::Representation;
@@ -54,6 +55,7 @@ fn defines_browser_flow_without_recovery_codes(file: &Representation, realm: &Va
 }
 
 /// Turns on the browser flow's step for recovery codes, unless the file defines that flow.
+#[boxed_future]
 pub(crate) async fn accept_recovery_codes(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let realm = settings::effective(pass).await?.json;
     let Some(alias) = realm["browserFlow"].as_str() else { return Ok(()) };

@@ -1,6 +1,7 @@
 //! Realm settings and flow bindings, which change together in one request.
 
 use anyhow::Context as _;
+use keyraft_macros::boxed_future;
 use keyraft_management::realms::is_smtp_credential;
 use keyraft_model::{WebAuthnPolicy, branding::IMAGE_DATA_PREFIX, realm_attribute, setting::smtp_config};
 use keyraft_realm::{
@@ -103,7 +104,7 @@ pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
             pass.skip(section, "the admin API takes it only with a new realm");
         }
     }
-    Box::pin(add_images(pass)).await?;
+    add_images(pass).await?;
     let has: Value = pass.read("").await?;
     let mut wanted = wanted(pass.realm, &has);
     retain(Some(&mut wanted), |name| !(pass.realm.full.enabled && name == "enabled"));
@@ -131,6 +132,7 @@ pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 /// Sends the branding images that the file carries and the server lacks, one in each request.
 ///
 /// Keyraft moves such an attribute into its table of images, and Keycloak keeps it.
+#[boxed_future]
 async fn add_images(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     for (name, url) in fields(&pass.realm.file.attributes) {
         let Some(id) = name.strip_prefix(IMAGE_DATA_PREFIX) else { continue };

@@ -7,6 +7,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use http::{Method, StatusCode};
+use keyraft_macros::boxed_future;
 use keyraft_model::{UnixMs, action_id, user::Blocker, user_attribute};
 use keyraft_realm::{
     representation::{end_date::EndDateRepresentation, merge::flag, user::CALLER_SPECIFIC},
@@ -34,6 +35,7 @@ const BATCH: usize = 100;
 /// The user profile's attributes that are fields of a user.
 const NAMES: [&str; 3] = [user_attribute::EMAIL, user_attribute::FIRST_NAME, user_attribute::LAST_NAME];
 
+#[boxed_future]
 pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let users = &pass.realm.users;
     if pass.realm.file.users.is_none() {

@@ -1,6 +1,7 @@
 //! Workflows, which a file has as components and the server manages at an endpoint of their own.
 
 use http::Method;
+use keyraft_macros::boxed_future;
 use keyraft_management::workflows::Definition;
 use keyraft_model::workflow::{STEP_PROVIDER, WORKFLOW_PROVIDER, Workflow};
 use serde_json::Value;
@@ -15,6 +16,7 @@ use super::{
 const PATH: &str = "workflows";
 
 /// Reconciles the workflows by name. Each is replaced whole, because a field that it lacks has a meaning too.
+#[boxed_future]
 pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let realm = pass.realm;
     let Some(in_file) = realm.file.components.get(WORKFLOW_PROVIDER).as_option() else { return Ok(()) };

@@ -3,6 +3,7 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
+use keyraft_macros::boxed_future;
 use keyraft_model::{DurationMs, ErasedArc};
 use tokio::runtime::Handle;
 
@@ -225,7 +226,7 @@ impl Cluster {
     /// [`Error::Unavailable`].
     pub async fn write_rows_without_leader(&self) -> Result<(), Error> {
         match &self.persist {
-            Some(persist) => Box::pin(persist.write_without_leader()).await,
+            Some(persist) => persist.write_without_leader().await,
             None => Ok(()),
         }
     }
@@ -388,14 +389,13 @@ impl Cluster {
     ///
     /// # Errors
     /// [`Error::Storage`] when the last sync failed.
-    pub fn shutdown(&self) -> BoxFuture<'_, Result<(), Error>> {
-        Box::pin(async move {
-            self.pending_touches.drain().await;
-            if let Some(persist) = &self.persist {
-                persist.stop();
-            }
-            self.engine.shutdown().await
-        })
+    #[boxed_future]
+    pub async fn shutdown(&self) -> Result<(), Error> {
+        self.pending_touches.drain().await;
+        if let Some(persist) = &self.persist {
+            persist.stop();
+        }
+        self.engine.shutdown().await
     }
 }
 

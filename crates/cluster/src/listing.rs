@@ -6,6 +6,7 @@
 
 use std::{collections::BTreeMap, ops::ControlFlow, sync::Arc};
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{ClientUuid, RealmId};
 
 use crate::{
@@ -63,8 +64,7 @@ impl Cluster {
             found.extend(page.sessions);
 
             if found.len() < max && view.may_be_stored_of_realm(owner.realm()) {
-                let page =
-                    Box::pin(self.page_of_rows(&view, owner, kind, to_skip, max - found.len())).await?;
+                let page = self.page_of_rows(&view, owner, kind, to_skip, max - found.len()).await?;
                 to_skip -= page.skipped;
                 found.extend(page.sessions);
             }
@@ -73,6 +73,7 @@ impl Cluster {
     }
 
     /// Returns a page of the sessions that only the database holds.
+    #[boxed_future]
     async fn page_of_rows(
         &self,
         view: &ClusterView,
@@ -184,11 +185,12 @@ impl Cluster {
         let in_memory =
             in_memory.into_iter().map(|(client, online, offline)| (client, Counts { online, offline }));
         let mut counts: BTreeMap<ClientUuid, Counts> = in_memory.collect();
-        Box::pin(self.add_stored_counts(&view, realm, &mut counts)).await?;
+        self.add_stored_counts(&view, realm, &mut counts).await?;
         Ok(counts.into_iter().map(|(client, counts)| (client, counts.online, counts.offline)).collect())
     }
 
     /// Adds the sessions that only the database holds to the counts of those in memory.
+    #[boxed_future]
     async fn add_stored_counts(
         &self,
         view: &ClusterView,

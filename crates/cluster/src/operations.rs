@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock, Weak};
 
-use futures::future::BoxFuture;
+use keyraft_macros::boxed_future;
 use tokio::sync::watch;
 
 use crate::{Cluster, Error, StateHealth, Status, members::Members, shared::Shared};
@@ -84,8 +84,9 @@ impl OperatorHandle {
     ///
     /// # Errors
     /// [`Error::Stopped`] before the node has begun to open, and after it was closed.
-    pub fn status(&self) -> BoxFuture<'_, Result<Status, Error>> {
-        Box::pin(async move { Ok(self.members()?.cluster_status().await) })
+    #[boxed_future]
+    pub async fn status(&self) -> Result<Status, Error> {
+        Ok(self.members()?.cluster_status().await)
     }
 
     /// Returns the reason this node is not ready; `None` if it is ready. Reads only this node's memory.
@@ -100,26 +101,25 @@ impl OperatorHandle {
     ///
     /// # Errors
     /// [`Error::Refused`] with a human-readable reason; [`Error::NoQuorum`] if there is no leader to decide.
-    pub fn operate(&self, operation: ClusterOperation) -> BoxFuture<'_, Result<(), Error>> {
-        Box::pin(async move {
-            if operation == ClusterOperation::CorrectTime && self.is_standalone() {
-                return self.correct_standalone_time();
-            }
+    #[boxed_future]
+    pub async fn operate(&self, operation: ClusterOperation) -> Result<(), Error> {
+        if operation == ClusterOperation::CorrectTime && self.is_standalone() {
+            return self.correct_standalone_time();
+        }
 
-            let members = self.members()?;
-            match operation {
-                ClusterOperation::Join(address) => {
-                    members.propose_address(address);
-                    Ok(())
-                }
-                ClusterOperation::Leave => members.leave().await,
-                ClusterOperation::Remove(name) => members.remove_member(name).await,
-                ClusterOperation::Transfer(name) => members.transfer_leadership(name).await,
-                ClusterOperation::Reform => members.reform(),
-                ClusterOperation::Snapshot => members.snapshot().await,
-                ClusterOperation::CorrectTime => members.correct_time_everywhere().await,
+        let members = self.members()?;
+        match operation {
+            ClusterOperation::Join(address) => {
+                members.propose_address(address);
+                Ok(())
             }
-        })
+            ClusterOperation::Leave => members.leave().await,
+            ClusterOperation::Remove(name) => members.remove_member(name).await,
+            ClusterOperation::Transfer(name) => members.transfer_leadership(name).await,
+            ClusterOperation::Reform => members.reform(),
+            ClusterOperation::Snapshot => members.snapshot().await,
+            ClusterOperation::CorrectTime => members.correct_time_everywhere().await,
+        }
     }
 }
 
@@ -134,9 +134,10 @@ impl Cluster {
     }
 
     /// Removes a node that is about to stop from its automatic cluster, unless it is the last member.
+    #[boxed_future]
     pub async fn leave_before_stop(&self) {
         if let Some(members) = self.members() {
-            Box::pin(members.leave_before_stop()).await;
+            members.leave_before_stop().await;
         }
     }
 

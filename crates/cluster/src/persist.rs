@@ -21,6 +21,7 @@ use std::{
     time::Duration,
 };
 
+use keyraft_macros::boxed_future;
 use tokio::task::AbortHandle;
 
 pub(crate) use self::load::{Loader, MAX_PER_LOAD};
@@ -99,6 +100,7 @@ impl Persist {
 
     /// Writes this node's dirty rows without a leader, and records nothing. They hold only committed changes, and a row never
     /// replaces a later one, so any member may do this at any time.
+    #[boxed_future]
     pub(crate) async fn write_without_leader(&self) -> Result<(), Error> {
         let (changes, position) = {
             let state = self.shared.read();

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
+use keyraft_macros::boxed_future;
 use keyraft_model::{RealmId, UserId};
 
 use crate::{
@@ -76,11 +77,11 @@ impl Cluster {
 
         if view.may_be_stored_of_realm(realm) {
             let in_memory: BTreeSet<&str> = sessions.iter().map(|session| session.sid.expose()).collect();
-            let mut stored = Box::pin(self.loader()?.sids_of_user(realm, user, kind)).await?;
+            let mut stored = self.loader()?.sids_of_user(realm, user, kind).await?;
             stored.retain(|sid| !in_memory.contains(sid.as_str()));
 
             for sids in stored.chunks(MAX_PER_LOAD) {
-                sessions.extend(Box::pin(self.find_several(sids, kind)).await?);
+                sessions.extend(self.find_several(sids, kind).await?);
             }
             sessions.sort_by_key(|session| Sid::parse(session.sid.expose()));
         }
@@ -90,6 +91,7 @@ impl Cluster {
     }
 
     /// Returns those of the sessions that are live. Each is taken as soon as it is seen, because it may be evicted again.
+    #[boxed_future]
     async fn find_several(&self, sids: &[String], kind: SessionKind) -> Result<Vec<Arc<UserSession>>, Error> {
         let mut live = Vec::new();
         let mut unknown: Vec<_> = sids.iter().map(|sid| (sid.clone(), kind)).collect();

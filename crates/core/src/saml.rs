@@ -9,6 +9,7 @@ use keyraft_crypto::{
     digest,
     keys::{Algorithm, KeyMaterial},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, DurationMs, IdentityProvider, RealmId, UnixMs};
 use keyraft_wire::saml::signature::{KeyName, SamlSigner, SignatureMethod};
 
@@ -58,6 +59,7 @@ impl Core {
     ///
     /// # Errors
     /// The URL is forbidden or unreachable, or the status is not 200.
+    #[boxed_future]
     pub async fn saml_soap_call(
         &self,
         provider: &IdentityProvider,

@@ -132,7 +132,7 @@ impl Core {
             token_roles: None,
         };
         let request = RequestInfo { ip: caller.ip.clone(), ..RequestInfo::default() };
-        Ok(Box::pin(self.administrator(&principal, realm)).await?.with_request(request))
+        Ok(self.administrator(&principal, realm).await?.with_request(request))
     }
 
     /// Finds a user by username alone. Unlike at a login, it may be a service account.
@@ -148,9 +148,7 @@ impl Core {
         match users::find_by_any_username_form(&self.store, &realm.id, &name).await? {
             Some(found) => self.user(realm, &found.value.id).await,
             // A directory may have a user who has never signed in.
-            None => {
-                Ok(Box::pin(self.find_user(realm, &name)).await?.filter(|found| found.user.username == name))
-            }
+            None => Ok(self.find_user(realm, &name).await?.filter(|found| found.user.username == name)),
         }
     }
 

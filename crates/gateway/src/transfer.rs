@@ -1,7 +1,7 @@
 //! The checked operations that import and export. They are defined above the crate of [`CheckedOperations`].
 
-use futures::future::BoxFuture;
 use keyraft_core::Error;
+use keyraft_macros::boxed_future;
 use keyraft_management::{CheckedOperations, realms::RealmDocument};
 use keyraft_transfer::{
     Transfer,
@@ -17,36 +17,33 @@ use crate::Gateway;
 
 impl Gateway {
     /// See [`Transfer::create_realm`].
-    pub fn create_realm<'a>(
-        &'a self,
-        caller: &'a CheckedOperations,
+    #[boxed_future]
+    pub async fn create_realm(
+        &self,
+        caller: &CheckedOperations,
         document: RealmDocument,
-    ) -> BoxFuture<'a, Result<ImportReport, Error>> {
-        Box::pin(async move { Transfer::new(&self.core).create_realm(caller.actor(), document).await })
+    ) -> Result<ImportReport, Error> {
+        Transfer::new(&self.core).create_realm(caller.actor(), document).await
     }
 
     /// See [`Transfer::import_partially`].
-    pub fn import_partially<'a>(
-        &'a self,
-        caller: &'a CheckedOperations,
-        document: &'a PartialImport,
+    #[boxed_future]
+    pub async fn import_partially(
+        &self,
+        caller: &CheckedOperations,
+        document: &PartialImport,
         if_exists: IfExists,
-    ) -> BoxFuture<'a, Result<Vec<ImportResult>, Error>> {
-        Box::pin(async move {
-            Transfer::new(&self.core)
-                .import_partially(caller.actor(), caller.realm(), document, if_exists)
-                .await
-        })
+    ) -> Result<Vec<ImportResult>, Error> {
+        Transfer::new(&self.core).import_partially(caller.actor(), caller.realm(), document, if_exists).await
     }
 
     /// See [`Transfer::export_partially`].
-    pub fn export_partially<'a>(
-        &'a self,
-        caller: &'a CheckedOperations,
+    #[boxed_future]
+    pub async fn export_partially(
+        &self,
+        caller: &CheckedOperations,
         parts: PartialExport,
-    ) -> BoxFuture<'a, Result<Representation, Error>> {
-        Box::pin(async move {
-            Transfer::new(&self.core).export_partially(caller.actor(), caller.realm(), parts).await
-        })
+    ) -> Result<Representation, Error> {
+        Transfer::new(&self.core).export_partially(caller.actor(), caller.realm(), parts).await
     }
 }

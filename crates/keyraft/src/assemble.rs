@@ -107,7 +107,7 @@ pub(crate) async fn open(
     let cache_space = data_folder::cache_space(&config.general.data_dir);
     sessions.volume = Some(Arc::clone(&cache_space) as Arc<dyn Volume>);
     let (ownership, cluster) =
-        Box::pin(Ownership::acquire(config, &store, sessions, fence.clone(), is_unavailable)).await?;
+        Ownership::acquire(config, &store, sessions, fence.clone(), is_unavailable).await?;
     operators.attach(&cluster);
     ownership.watch(&loops, &store);
     let copies = DiskCache::open_in(Arc::clone(&cache_space), &keys);

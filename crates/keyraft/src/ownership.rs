@@ -16,6 +16,7 @@ use keyraft_core::{
     runtime::supervised_tasks::SupervisedTasks,
     storage::owner::{OwnerRow, POLL_INTERVAL, Server},
 };
+use keyraft_macros::boxed_future;
 use keyraft_store::{
     Db,
     shared_poll::{self, PollResult},
@@ -52,6 +53,7 @@ impl Ownership {
     ///
     /// # Errors
     /// Fails if the data folder or the log cannot be opened.
+    #[boxed_future]
     pub(crate) async fn acquire(
         config: &Config,
         store: &Db,

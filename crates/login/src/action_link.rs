@@ -19,6 +19,7 @@ use keyraft_core::{
         eligibility,
     },
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Event, EventError, EventType, PageError, User, UserId, action_id, name_forms::is_same_mailbox,
 };
@@ -108,7 +109,7 @@ async fn handle(login: &Login, req: &BrowserRequest, key: &str) -> Result<Respon
     let choice = Choice::of(&req.query);
     if choice.is_none()
         && now.secs() < verified_link.token.exp
-        && let Some(page) = Box::pin(warning::page(&cx, &verified_link)).await?
+        && let Some(page) = warning::page(&cx, &verified_link).await?
     {
         return Ok(page);
     }
@@ -119,20 +120,18 @@ async fn handle(login: &Login, req: &BrowserRequest, key: &str) -> Result<Respon
     }
     match purpose {
         _ if is_done && renewal::lacks_first_password(realm, &verified_link, now) => {
-            Box::pin(renewal::renew(cx, verified_link)).await
+            renewal::renew(cx, verified_link).await
         }
         _ if is_done && is_expired => Ok(view::email_verified(&cx, verified_link.back(), true)),
-        _ if is_done => Box::pin(verify_again(&cx, &verified_link)).await,
-        ActionTokenPurpose::VerifyEmail if is_expired => Box::pin(renewal::renew(cx, verified_link)).await,
-        _ if is_expired => Box::pin(welcome::renew(cx, verified_link)).await,
+        _ if is_done => verify_again(&cx, &verified_link).await,
+        ActionTokenPurpose::VerifyEmail if is_expired => renewal::renew(cx, verified_link).await,
+        _ if is_expired => welcome::renew(cx, verified_link).await,
         ActionTokenPurpose::ResetCredentials => reset(cx, verified_link, choice).await,
         ActionTokenPurpose::VerifyEmail => verify(cx, verified_link).await,
         ActionTokenPurpose::ExecuteActions => execute(cx, verified_link, choice).await,
         ActionTokenPurpose::JoinOrganization => invitation::join(cx, verified_link).await,
-        ActionTokenPurpose::LinkIdentityProvider => {
-            Box::pin(idp_email_verification::follow(cx, verified_link)).await
-        }
-        ActionTokenPurpose::UpdateEmail => Box::pin(actions::update_email::follow(cx, verified_link)).await,
+        ActionTokenPurpose::LinkIdentityProvider => idp_email_verification::follow(cx, verified_link).await,
+        ActionTokenPurpose::UpdateEmail => actions::update_email::follow(cx, verified_link).await,
     }
 }
 
@@ -243,6 +242,7 @@ async fn reset(
 }
 
 /// Handles a verification link to an address that is verified. In the holder's browser, it ends the doubt about that.
+#[boxed_future]
 async fn verify_again(cx: &AuthContext, verified_link: &VerifiedLink) -> Result<Response, Error> {
     let user = &verified_link.user.user;
     if let Some(address) = &verified_link.token.eml
@@ -283,7 +283,7 @@ async fn verify(mut cx: AuthContext, verified_link: VerifiedLink) -> Result<Resp
         && has_links
         && cx.handover_of(&verified_link.user).await? == Some(Handover::Allowed)
     {
-        Box::pin(cx.take_over(user, user.email.as_deref().unwrap_or_default())).await?;
+        cx.take_over(user, user.email.as_deref().unwrap_or_default()).await?;
     }
     // A login that began with another link shows no more than this link does.
     let is_holder = (is_own_login && cx.auth_session.link.is_none())

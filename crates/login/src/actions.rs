@@ -215,7 +215,7 @@ async fn needs_step_up(
     let is_pending = cx.auth_session.pending_actions.iter().any(|pending| pending == action.alias());
     let is_guarded = is_cancellable(cx, action, user)
         || (of(action).awaits_step_up() && !cx.completion.enrolments.contains(&action));
-    Ok(is_guarded && !is_pending && Box::pin(second_factor::needs_step_up_to_enrol(cx, kind)).await?)
+    Ok(is_guarded && !is_pending && second_factor::needs_step_up_to_enrol(cx, kind).await?)
 }
 
 /// The OTP credential that `CONFIGURE_TOTP` offers, and its URI for authenticator apps.

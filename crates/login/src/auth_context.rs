@@ -119,7 +119,7 @@ impl AuthContext {
             Err(error) => return Err((Box::new(browser), error)),
         };
         if cx.auth_session.binding.is_brokered()
-            && let Err(error) = Box::pin(cx.load_brokered()).await
+            && let Err(error) = cx.load_brokered().await
         {
             return Err((Box::new(cx.browser), error));
         }
@@ -228,7 +228,7 @@ impl AuthContext {
     ) -> Result<Vec<UserSession>, Error> {
         let realm = &self.browser.realm;
         let issuer = self.browser.origin.issuer(&realm.settings);
-        Box::pin(keyraft_core::auth::logout::end_several(self.core(), realm, &issuer, sessions)).await
+        keyraft_core::auth::logout::end_several(self.core(), realm, &issuer, sessions).await
     }
 
     pub(crate) fn client_ref(&self) -> ClientRef<'_> {
@@ -253,7 +253,7 @@ impl AuthContext {
             return Ok(false);
         }
         // The account may have gained a second factor since the page was shown.
-        let handover = Box::pin(self.handover_by_link()).await?;
+        let handover = self.handover_by_link().await?;
         if handover.is_some_and(|handover| handover != Handover::Allowed) {
             return Ok(false);
         }
@@ -271,7 +271,7 @@ impl AuthContext {
             !user.user.email_verified
         };
         if handover.is_some() {
-            Box::pin(self.take_over(&user.user, &link.email)).await?;
+            self.take_over(&user.user, &link.email).await?;
         } else if has_address && proves_address {
             self.core().verify_address(&realm, &user.user.id, &link.email).await?;
         }
@@ -289,7 +289,7 @@ async fn invited(
     let Some(id) = &request.invitation else { return Ok(None) };
     let core = &login.services().core;
     let now = core.now().await?;
-    Ok(Box::pin(Invited::find(core, &browser.realm, id, now)).await?.ok())
+    Ok(Invited::find(core, &browser.realm, id, now).await?.ok())
 }
 
 /// Whether an authentication session is still valid: the user exists and their credentials are unchanged.

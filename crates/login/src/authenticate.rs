@@ -3,6 +3,7 @@
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::Error;
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventError, EventType, PageError};
 use keyraft_realm::flows::providers::Authenticator;
 use keyraft_web::{Fields, page::redirect};
@@ -28,7 +29,7 @@ async fn show_step(cx: &mut AuthContext, query: &Fields) -> Result<Option<Respon
     if cx.is_first_login() && cx.is_session_code(query.filled("session_code")) {
         return match cx.step().await? {
             Ok(NextStep::Ask(prompt)) if prompt.authenticator == Authenticator::IdpEmailVerification => {
-                Box::pin(respond(cx, prompt, &Fields::default())).await
+                respond(cx, prompt, &Fields::default()).await
             }
             _ => Ok(None),
         };
@@ -80,6 +81,7 @@ async fn handle_form(cx: &mut AuthContext, query: &Fields, form: &Fields) -> Res
 }
 
 /// `POST` of the first form of the reset or registration flow, which have endpoints of their own.
+#[boxed_future]
 pub(crate) async fn submit_first(
     binding: FlowBinding,
     FormSubmission { mut resumed, form }: FormSubmission,
@@ -112,6 +114,7 @@ async fn handle_first_form(
 }
 
 /// Handles the form of the current step: "try another way", a cancellation or a credential.
+#[boxed_future]
 async fn respond(cx: &mut AuthContext, prompt: Prompt, form: &Fields) -> Result<Option<Response>, Error> {
     if form.has("tryAnotherWay") {
         return Ok(Some(view::select_authenticator(cx, &prompt)));

@@ -44,6 +44,7 @@ pub(crate) mod x509_form;
 use axum::response::Response;
 use futures::future::BoxFuture;
 use keyraft_core::Error;
+use keyraft_macros::boxed_future;
 use keyraft_realm::flows::providers::Authenticator;
 use keyraft_web::Fields;
 
@@ -242,6 +243,7 @@ pub(crate) fn begins(authenticator: Authenticator, binding: FlowBinding) -> bool
 }
 
 /// Checks the form of a step. `None` means that the flow goes on.
+#[boxed_future]
 pub(crate) async fn verify(
     cx: &mut AuthContext,
     prompt: &Prompt,
@@ -249,7 +251,7 @@ pub(crate) async fn verify(
 ) -> Result<Option<Response>, Error> {
     let Some(step) = form_of(prompt.authenticator) else { return Ok(None) };
     if Property::TakesPasskey.of(prompt.authenticator) && webauthn::passkey::is_posted(cx, form) {
-        return Box::pin(webauthn::passkey::verify(cx, prompt, form)).await;
+        return webauthn::passkey::verify(cx, prompt, form).await;
     }
     step.verify(cx, prompt, form).await
 }

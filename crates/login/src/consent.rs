@@ -87,15 +87,7 @@ async fn handle_form(cx: &mut AuthContext, form: &Fields) -> Result<Option<Respo
                     cx.continued().and_then(|identity| sources::provider_of_session(&identity.session.notes))
                 }
             };
-            Box::pin(cx.core().grant_delegation(
-                &browser.realm,
-                &browser.client,
-                &user,
-                &items,
-                provider,
-                ip,
-            ))
-            .await?;
+            cx.core().grant_delegation(&browser.realm, &browser.client, &user, &items, provider, ip).await?;
         }
         let client = cx.browser.client.client.id.clone();
         let realm = cx.browser.realm.id.clone();

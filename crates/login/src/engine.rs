@@ -10,6 +10,7 @@ mod responses;
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord};
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventType, PageError};
 
 use crate::{
@@ -35,6 +36,7 @@ impl AuthContext {
     }
 
     /// Returns the response after a successful attempt has been recorded in the Raft log.
+    #[boxed_future]
     pub(crate) async fn conclude(
         &mut self,
         taken: Result<Option<Response>, Error>,
@@ -46,11 +48,13 @@ impl AuthContext {
         self.attempt.settle(&self.login.services().core.sessions).await.and(answer)
     }
 
+    #[boxed_future]
     async fn next(&mut self) -> Result<Response, Error> {
         self.next_with_notice(Notice::None).await
     }
 
     /// Continues with the next step, showing `notice` on its page.
+    #[boxed_future]
     pub(crate) async fn next_with_notice(&mut self, notice: Notice) -> Result<Response, Error> {
         if self.has_left_reset() {
             return Ok(self.return_to_client());
@@ -69,13 +73,12 @@ impl AuthContext {
             return Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, key)));
         }
         match self.step().await? {
-            Err(FlowFailure::ProviderRequired) => Box::pin(self.leave_for_required_provider()).await,
+            Err(FlowFailure::ProviderRequired) => self.leave_for_required_provider().await,
             Err(failure) => Ok(self.refuse(&failure).await),
-            Ok(NextStep::Redirect(alias)) => Ok(Box::pin(self.follow_redirector(&alias)).await),
+            Ok(NextStep::Redirect(alias)) => Ok(self.follow_redirector(&alias).await),
             Ok(NextStep::Ask(prompt)) => self.ask(&prompt, notice).await,
-            Ok(NextStep::Done(_)) if self.is_first_login() => Box::pin(self.conclude_first_login()).await,
-            // Boxed, so that requests that only show a page do not carry this large future.
-            Ok(NextStep::Done(_)) => Box::pin(self.after_flow()).await,
+            Ok(NextStep::Done(_)) if self.is_first_login() => self.conclude_first_login().await,
+            Ok(NextStep::Done(_)) => self.after_flow().await,
         }
     }
 
@@ -85,7 +88,7 @@ impl AuthContext {
         if Property::PassedByResetLink.of(step) && self.has_opened_reset_link() {
             let user = self.user.clone();
             self.record_success(&prompt.execution, user.as_ref(), "").await?;
-            return Box::pin(self.next()).await;
+            return self.next().await;
         }
         let Some(form) = authenticators::form_of(step).filter(|_| !Property::AwaitsLink.of(step)) else {
             return Ok(self.refuse(&FlowFailure::NoAlternativeSucceeded).await);
@@ -114,10 +117,11 @@ impl AuthContext {
             && user.user.email.as_ref() == Some(&link.email)
     }
 
+    #[boxed_future]
     async fn after_flow(&mut self) -> Result<Response, Error> {
         actions::update_locale::run(self).await;
         if let Some(user) = self.user.clone()
-            && Box::pin(self.core().add_pending_memberships(&self.browser.realm, &user.user)).await?
+            && self.core().add_pending_memberships(&self.browser.realm, &user.user).await?
         {
             self.user = self.core().user(&self.browser.realm, &user.user.id).await?;
         }
@@ -163,7 +167,7 @@ impl AuthContext {
             // A reset or registration must not be a way around a step-up, or around the rules of the browser flow.
             self.enter_new_tab(FlowBinding::SignIn);
             self.auth_session.attempted.clone_from(&user.user.username);
-            return Box::pin(self.next_with_notice(Notice::SignInToContinue)).await;
+            return self.next_with_notice(Notice::SignInToContinue).await;
         }
         let user = match self.admit(self.path(), &user).await? {
             Ok(admitted) => admitted,
@@ -178,7 +182,7 @@ impl AuthContext {
             }
             return Ok(self.go_to(consent::EXECUTION));
         }
-        Box::pin(self.close_invitation(&user)).await;
+        self.close_invitation(&user).await;
         self.finish(user).await
     }
 
@@ -191,7 +195,7 @@ impl AuthContext {
         self.take_link().await?;
         self.event(EventType::ExecuteActions, None, &[]);
         if self.credentials.as_ref().is_some_and(|held| !held.is_empty()) {
-            Box::pin(self.close_invitation(user)).await;
+            self.close_invitation(user).await;
             // Another user's session would be continued instead.
             if self.is_welcome() && self.identity.is_none() {
                 return self.sign_in_invited(user).await;

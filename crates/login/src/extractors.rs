@@ -123,7 +123,7 @@ impl BrowserRequest {
         })?;
         let Some(client) = client else { return Ok(None) };
         let Some(request) = self.request(login, client_id) else {
-            let restarted = Box::pin(migrated::restart(login, self, client)).await;
+            let restarted = migrated::restart(login, self, client).await;
             return restarted.map_or(Ok(None), |response| Err(Box::new(response)));
         };
         if !client.client.enabled || !self.realm.enabled {

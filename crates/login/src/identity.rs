@@ -15,6 +15,7 @@ use keyraft_core::{
     },
 };
 use keyraft_crypto::{digest, encoding, random};
+use keyraft_macros::boxed_future;
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_web::{
     CookieJar,
@@ -122,7 +123,7 @@ pub async fn find(
     };
     // Limits cookie injection: a sibling host can set a name without `__Host-`, but cannot start a migrated session.
     let named = NamedSession { sid: &claims.sid, user: Some(&claims.sub), must_be_migrated: true };
-    let session = Box::pin(core.sessions.find_named(realm, named, SessionKind::Online)).await?;
+    let session = core.sessions.find_named(realm, named, SessionKind::Online).await?;
     let Some(identity) = claims.identify(realm, session, core.now().await?) else { return Ok(None) };
     Ok(core.has_its_sources(realm, &identity.session).await?.then_some(identity))
 }
@@ -143,6 +144,7 @@ pub fn is_sent(realm: &RealmView, cookies: &CookieJar) -> bool {
 ///
 /// # Errors
 /// As [`sign`].
+#[boxed_future]
 pub async fn replace_migrated(
     core: &Core,
     realm: &RealmView,

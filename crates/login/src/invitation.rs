@@ -6,7 +6,6 @@
 use std::sync::Arc;
 
 use axum::response::Response;
-use futures::future::BoxFuture;
 use http::{HeaderMap, StatusCode};
 use keyraft_core::{
     Core, Error, RealmView,
@@ -16,6 +15,7 @@ use keyraft_core::{
     },
     broker::organizations::joining::provider_of_invitee,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventError, EventType, PageError, User, organization::self_service::SelfServicePart};
 use keyraft_web::{Fields, RequestOrigin, page::redirect};
 
@@ -35,14 +35,15 @@ const WANTS_NEW_ACCOUNT: &str = "new_account";
 impl Login {
     /// Starts registration from an organization invitation. Its `token` allows registration even if the realm has
     /// disabled it.
-    pub fn begin_invited(
+    #[boxed_future]
+    pub async fn begin_invited(
         &self,
         realm: Arc<RealmView>,
         origin: RequestOrigin,
         headers: HeaderMap,
         query: Fields,
-    ) -> BoxFuture<'_, Response> {
-        Box::pin(async move { register(self, &BrowserRequest { realm, query, headers, origin }).await })
+    ) -> Response {
+        register(self, &BrowserRequest { realm, query, headers, origin }).await
     }
 }
 

@@ -1,6 +1,7 @@
 //! Looks up an invitation to an organization that can be accepted now.
 
 use keyraft_core::{Core, Error, RealmView, auth::action_tokens::ActionToken};
+use keyraft_macros::boxed_future;
 use keyraft_model::{Invitation, InvitationId, MultiAttributes, PageError, UnixMs, name_forms};
 
 /// An invitation that can be accepted now.
@@ -14,6 +15,7 @@ pub(crate) struct Invited {
 
 impl Invited {
     /// Finds an invitation that can be accepted.
+    #[boxed_future]
     pub(crate) async fn find(
         core: &Core,
         realm: &RealmView,

@@ -9,6 +9,7 @@ use keyraft_core::{
     auth::migrated::{OpenLogin, PublicSid},
 };
 use keyraft_crypto::digest;
+use keyraft_macros::boxed_future;
 use keyraft_web::{
     CookieJar,
     cookies::{Cookie, SameSite},
@@ -52,6 +53,7 @@ pub(crate) fn is_older_session_cookie(realm: &RealmView, value: &str, sid: Publi
 /// Starts a login again whose page Keycloak rendered; `None` if this request comes from no such page.
 ///
 /// The URL's `client_data` is not used: it is unsigned, and has neither the PKCE challenge nor the nonce.
+#[boxed_future]
 pub(crate) async fn restart(
     login: &Login,
     req: &BrowserRequest,

@@ -20,5 +20,5 @@ pub(crate) async fn show(State(login): State<Login>, req: BrowserRequest) -> Res
 
 /// `POST`: the form of that page.
 pub(crate) async fn submit(submitted: FormSubmission) -> Response {
-    Box::pin(authenticate::submit_first(FlowBinding::Registration, submitted)).await
+    authenticate::submit_first(FlowBinding::Registration, submitted).await
 }

@@ -3,6 +3,7 @@
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::Error;
+use keyraft_macros::boxed_future;
 use keyraft_model::{DurationMs, PageError, action_id};
 use keyraft_web::Fields;
 
@@ -21,8 +22,7 @@ pub(crate) async fn show(mut resumed: ResumedLogin) -> Response {
     // A theme asks for another email with a link to the form's URL. No other form may be submitted by a link.
     let is_resend = query.filled("execution") == Some(action_id::VERIFY_EMAIL)
         && cx.is_session_code(query.filled("session_code"));
-    let page =
-        if is_resend { Box::pin(handle_form(cx, query, &Fields::default())).await } else { page(cx).await };
+    let page = if is_resend { handle_form(cx, query, &Fields::default()).await } else { page(cx).await };
     resumed.respond(page).await
 }
 
@@ -52,6 +52,7 @@ pub(crate) async fn submit(FormSubmission { mut resumed, form }: FormSubmission)
     resumed.respond(result).await
 }
 
+#[boxed_future]
 async fn handle_form(cx: &mut AuthContext, query: &Fields, form: &Fields) -> Result<Option<Response>, Error> {
     if is_page_expired(cx) {
         return restart_login(cx).await;
@@ -83,5 +84,5 @@ pub(crate) fn is_page_expired(cx: &AuthContext) -> bool {
 pub(crate) async fn restart_login(cx: &mut AuthContext) -> Result<Option<Response>, Error> {
     let is_reset_only = cx.request.reset_only.is_some();
     cx.enter_new_tab(if is_reset_only { FlowBinding::ResetCredentials } else { FlowBinding::SignIn });
-    Box::pin(cx.next_with_notice(Notice::Expired)).await.map(Some)
+    cx.next_with_notice(Notice::Expired).await.map(Some)
 }

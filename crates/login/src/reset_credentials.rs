@@ -144,5 +144,5 @@ async fn typed_name(
 
 /// `POST`: the form of that page.
 pub(crate) async fn submit(submitted: FormSubmission) -> Response {
-    Box::pin(authenticate::submit_first(FlowBinding::ResetCredentials, submitted)).await
+    authenticate::submit_first(FlowBinding::ResetCredentials, submitted).await
 }

@@ -10,6 +10,7 @@ use keyraft_core::{
     },
     services::hooks::{HookCall, HookError, payload},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventError, EventType, HookKind, UnixMs, credential_type};
 use keyraft_realm::sms::{PhoneNumber, SmsSettings};
 use serde::de::IgnoredAny;
@@ -86,7 +87,7 @@ impl SmsCodes {
         // The previous step's attempt must not stay reserved while a slow hook answers.
         cx.attempt.settle(&cx.login.services().core.sessions).await?;
         let code = SentCode { at: cx.now, to };
-        let result = Box::pin(self.deliver(cx, &code)).await?;
+        let result = self.deliver(cx, &code).await?;
         if result.is_ok() {
             cx.auth_session.notes.insert(self.note_name(), format!("{} {}", code.at.0, code.to.as_str()));
         }
@@ -101,6 +102,7 @@ impl SmsCodes {
         cx.event(if error.is_some() { kind.error() } else { kind }, error, &all);
     }
 
+    #[boxed_future]
     async fn deliver(&self, cx: &AuthContext, code: &SentCode) -> Result<Result<(), Problem>, Error> {
         let realm = &cx.browser.realm;
         let (Some(settings), Some(challenge), Some(user)) =

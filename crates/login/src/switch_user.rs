@@ -20,7 +20,7 @@ pub(crate) async fn choice(cx: &AuthContext) -> Option<Response> {
     let request = &cx.request;
     let is_asked = request.selects_account && !request.silent && !request.force_login;
     let session = &cx.identity.as_ref().filter(|_| is_asked)?.session;
-    let user = match Box::pin(cx.core().user(&cx.browser.realm, &session.user)).await {
+    let user = match cx.core().user(&cx.browser.realm, &session.user).await {
         Ok(user) => user?,
         Err(error) => return Some(view::unavailable(&cx.browser, &error)),
     };

@@ -8,6 +8,7 @@ use keyraft_core::{
     Error, UserRecord,
     auth::action_tokens::{ActionToken, action_url, awaits_first_sign_in},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventType, PageError, User, credential_type::PASSWORD, user::UserInvitation};
 use keyraft_realm::flows::providers::Authenticator;
 use keyraft_web::mail::{MailedLink, RenderedEmail};
@@ -28,6 +29,7 @@ pub(crate) const NOTE: &str = "invitation";
 const HAS_SET_PASSWORD: &str = "invitation-password";
 
 /// Handles the expired link of a current invitation: offers a new one, and sends it once the user has confirmed.
+#[boxed_future]
 pub(crate) async fn renew(cx: AuthContext, link: VerifiedLink) -> Result<Response, Error> {
     let realm = Arc::clone(&cx.browser.realm);
     let user = &link.user.user;
@@ -63,6 +65,7 @@ pub(crate) async fn renew(cx: AuthContext, link: VerifiedLink) -> Result<Respons
 
 impl AuthContext {
     /// Ends the invitation of a user who has completed their account, in whichever way. A failure must not stop a login.
+    #[boxed_future]
     pub(crate) async fn close_invitation(&self, user: &UserRecord) {
         if user.user.invitation().is_some()
             && let Err(error) = self
@@ -105,18 +108,19 @@ impl AuthContext {
         self.auth_session.attempted.clone_from(&user.user.username);
 
         if has_set_password && let Some(user) = self.core().user(&self.browser.realm, &user.user.id).await? {
-            Box::pin(self.pass_password_steps(&user)).await?;
+            self.pass_password_steps(&user).await?;
         }
         if self.auth_session.passed.is_empty() {
-            return Box::pin(self.next_with_notice(Notice::SignInToContinue)).await;
+            return self.next_with_notice(Notice::SignInToContinue).await;
         }
 
         // Signing the user out everywhere voids the logins that began before it, and this one began with the link.
         self.auth_session.started_at = started_at;
-        Box::pin(self.next_with_notice(Notice::None)).await
+        self.next_with_notice(Notice::None).await
     }
 
     /// Answers the steps at the start of the flow that ask only for this user's username and password.
+    #[boxed_future]
     async fn pass_password_steps(&mut self, user: &Arc<UserRecord>) -> Result<(), Error> {
         while let Ok(NextStep::Ask(prompt)) = self.step().await?
             && !self.auth_session.passed.contains_key(&prompt.execution)

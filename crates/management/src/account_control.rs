@@ -19,6 +19,7 @@ use keyraft_core::{
     identity::actor::{Actor, AdminResource, RegistrationCaller},
     references::{self, EntityNames},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Client, ClientUuid, EntityKind, GroupId, IdentityProvider, ListKey, MultiAttributes, OrganizationId,
     RoleId, ScopeId, Setting, branding, client_attribute, organization::self_service::api_clients,
@@ -48,6 +49,7 @@ pub(crate) fn changes_sign_in(realm: &RealmView, before: &MultiAttributes, after
 
 impl Administration<'_> {
     /// Checks a new or changed identity provider.
+    #[boxed_future]
     pub(crate) async fn require_control_of_provider(
         &self,
         actor: &Actor,
@@ -71,6 +73,7 @@ impl Administration<'_> {
     }
 
     /// Checks that the actor has the permissions of every account that a provider's word can sign in.
+    #[boxed_future]
     pub(crate) async fn require_control_of_logins(
         &self,
         actor: &Actor,
@@ -86,7 +89,7 @@ impl Administration<'_> {
             ));
         }
         require_no_gain_by_logins(actor, realm, provider)?;
-        Box::pin(self.require_control_of_customers_provider(actor, realm, provider)).await?;
+        self.require_control_of_customers_provider(actor, realm, provider).await?;
         let mappers: Vec<_> = mappers_of(realm, &provider.alias).collect();
         for mapper in &mappers {
             self.check_identity_provider_mapper_grants(realm, mapper, actor).await?;
@@ -106,6 +109,7 @@ impl Administration<'_> {
     }
 
     /// Checks that the actor has the permissions of every user who is linked to a provider.
+    #[boxed_future]
     pub(crate) async fn require_control_of_linked_users(
         &self,
         actor: &Actor,
@@ -119,6 +123,7 @@ impl Administration<'_> {
     }
 
     /// Checks that `holder` may gain or lose these roles.
+    #[boxed_future]
     pub(crate) async fn require_control_of_holders(
         &self,
         actor: &Actor,
@@ -149,6 +154,7 @@ impl Administration<'_> {
     }
 
     /// Checks that the holders of these roles may lose them, and the roles that they include.
+    #[boxed_future]
     pub(crate) async fn require_control_of_roles(
         &self,
         actor: &Actor,
@@ -168,6 +174,7 @@ impl Administration<'_> {
     }
 
     /// Checks a change to the way in which users sign in to the admin console, the account pages or a client of the organization API.
+    #[boxed_future]
     pub(crate) async fn require_control_of_console(
         &self,
         actor: &Actor,
@@ -183,7 +190,7 @@ impl Administration<'_> {
             return Err(BEYOND_CALLER);
         }
 
-        Box::pin(self.require_control_of_api_client(actor, realm, before, after)).await?;
+        self.require_control_of_api_client(actor, realm, before, after).await?;
         if actor.has(Permission::ManageRealm) || !OWN_CLIENTS.contains(&before.client_id.as_str()) {
             return Ok(());
         }
@@ -198,6 +205,7 @@ impl Administration<'_> {
     }
 
     /// Like [`Self::require_control_of_console`], for a change of the client with this id.
+    #[boxed_future]
     pub(crate) async fn require_control_of_change(
         &self,
         actor: &Actor,
@@ -235,6 +243,7 @@ impl Administration<'_> {
     }
 
     /// Checks that the actor has the permissions of every user who is linked to a provider of an organization.
+    #[boxed_future]
     pub(crate) async fn require_control_of_organization(
         &self,
         actor: &Actor,
@@ -264,6 +273,7 @@ impl Administration<'_> {
     }
 
     /// Checks that a user may leave a group. A token that may offboard them may start workflows that only take access away.
+    #[boxed_future]
     pub(crate) async fn require_control_of_leaver(
         &self,
         actor: &Actor,
@@ -276,7 +286,7 @@ impl Administration<'_> {
         }
         let member = UserRecord { groups: vec![group.clone()], ..UserRecord::default() };
         let lost = actor.losses_following(realm, member).ok_or(BEYOND_CALLER)?;
-        if Box::pin(self.affects_logins(realm, &lost)).await? { Err(BEYOND_CALLER) } else { Ok(()) }
+        if self.affects_logins(realm, &lost).await? { Err(BEYOND_CALLER) } else { Ok(()) }
     }
 
     /// Checks that the members of `group` may gain or lose what these groups give.
@@ -318,10 +328,11 @@ impl Administration<'_> {
         if actor.has(Permission::ManageRealm) {
             return Ok(false);
         }
-        Ok(actor.steers_workflow(realm, holder) || Box::pin(self.affects_logins(realm, holder)).await?)
+        Ok(actor.steers_workflow(realm, holder) || self.affects_logins(realm, holder).await?)
     }
 
     /// Whether a flow or requirement treats the holders of these roles and groups differently.
+    #[boxed_future]
     async fn affects_logins(&self, realm: &RealmView, holder: &UserRecord) -> Result<bool, Error> {
         let has_attribute = |id| {
             realm
@@ -374,7 +385,7 @@ impl Administration<'_> {
         if stronger.iter().any(|record| is_affected(record)) {
             return Err(BEYOND_CALLER);
         }
-        Box::pin(self.require_control_of_administrators(actor, realm, among, is_affected)).await
+        self.require_control_of_administrators(actor, realm, among, is_affected).await
     }
 
     async fn stronger_users(&self, actor: &Actor, realm: &RealmView) -> Result<Vec<Arc<UserRecord>>, Error> {

@@ -8,7 +8,7 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     identity::actor::{Actor, AdminResource},
 };
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{
     Client, ClientScope, ClientUuid, ComponentId, OperationType, ProtocolMapper, RealmId, ResourceType,
     ScopeId, user_attribute::TEMPORARY_ADMIN,
@@ -77,6 +77,7 @@ pub(crate) fn require_control_of_scope(
 
 /// Adds the client scope of the admin API, or its mapper, and gives it to the built-in and the temporary admin clients.
 /// Without it, switching the protections on would refuse every token of the realm.
+#[boxed_future]
 pub(crate) async fn add_scope(tx: &Tx, realm: &RealmView) -> Result<ClientScope, Error> {
     let id = &realm.id;
     let scope = stored_scope(tx, id).await?;

@@ -128,7 +128,7 @@ impl CheckedOperations {
         new: NewApiKey<'_>,
     ) -> Result<Result<(AgentAccess, Secret), ApiKeyRefusal>, Error> {
         self.actor.require_self(&self.realm, &session.user)?;
-        Box::pin(self.core.create_api_key(&self.realm, client, session, new)).await
+        self.core.create_api_key(&self.realm, client, session, new).await
     }
 
     /// Like [`Core::share_resource`], but only for a resource of the caller.
@@ -140,7 +140,7 @@ impl CheckedOperations {
     ) -> Result<(), SharingError> {
         let owner = owned.resource.owner.as_ref().ok_or(SharingError::ResourceNotFound)?;
         self.actor.require_self(&self.realm, owner)?;
-        Box::pin(self.core.share_resource(&self.realm, owned, grants, unlisted)).await
+        self.core.share_resource(&self.realm, owned, grants, unlisted).await
     }
 }
 

@@ -140,7 +140,7 @@ impl Administration<'_> {
             client_scopes::insert(&tx, &realm.id, &scope).await?;
             let from = EntityNames::default();
             let to = EntityNames::of_client_scope(name);
-            Box::pin(Rename { actor, from, to, may_grant: true }.follow(&tx, realm)).await
+            Rename { actor, from, to, may_grant: true }.follow(&tx, realm).await
         });
         inserted.await.map_err(|error| taken(error, Conflict::ClientScope, name))?;
         Ok(scope)
@@ -180,7 +180,7 @@ impl Administration<'_> {
             }
             client_scopes::update(&tx, &realm.id, &found.value, found.ver).await?;
             let to = EntityNames::of_client_scope(&found.value.name);
-            Box::pin(Rename { actor, from, to, may_grant: true }.follow(&tx, realm)).await
+            Rename { actor, from, to, may_grant: true }.follow(&tx, realm).await
         });
         changed.await.map_err(|error| taken(error, Conflict::ClientScope, name))
     }
@@ -232,7 +232,7 @@ impl Administration<'_> {
         for client_id in OWN_CLIENTS {
             let Some(console) = self.client(realm, client_id).await? else { continue };
             let detach = |client: &mut Client| unassign(client, id);
-            Box::pin(self.require_control_of_change(actor, realm, &console.client.id, &detach)).await?;
+            self.require_control_of_change(actor, realm, &console.client.id, &detach).await?;
         }
         let audit = actor.audit(realm, OperationType::Delete, ResourceType::ClientScope, path);
         let realm_id = &realm.id;
@@ -314,7 +314,7 @@ impl Administration<'_> {
             ));
         }
         let attach = |client: &mut Client| assign(client, scope, list);
-        Box::pin(self.require_control_of_change(actor, realm, client, &attach)).await?;
+        self.require_control_of_change(actor, realm, client, &attach).await?;
         let path = format!("clients/{client}/{}/{}", list.segment(), scope.id);
         let audit = actor.audit(realm, OperationType::Create, ResourceType::ClientScopeClientMapping, path);
         self.change_client(&audit, realm, client, |client| {
@@ -338,7 +338,7 @@ impl Administration<'_> {
         actor.require_unguarded_scopes(realm, [scope])?;
         require_control_of_scope(actor, realm, scope)?;
         let detach = |client: &mut Client| unassign(client, scope);
-        Box::pin(self.require_control_of_change(actor, realm, client, &detach)).await?;
+        self.require_control_of_change(actor, realm, client, &detach).await?;
         let path = format!("clients/{client}/{}/{scope}", list.segment());
         let audit = actor.audit(realm, OperationType::Delete, ResourceType::ClientScopeClientMapping, path);
         self.change_client(&audit, realm, client, |client| {

@@ -355,7 +355,7 @@ impl Administration<'_> {
         super::provisioning::check_admission_change(actor, realm, Some(current), &changed)?;
         actor.require_unguarded_scopes(realm, scopes_of(&changed))?;
         actor.require_unguarded_client(realm, &changed, None)?;
-        Box::pin(self.require_control_of_console(actor, realm, current, &changed)).await?;
+        self.require_control_of_console(actor, realm, current, &changed).await?;
         let changes_tokens = changed.full_scope_allowed != current.full_scope_allowed
             || changed.protocol_mappers != current.protocol_mappers;
         if changes_tokens && actor.has_grants() {
@@ -400,7 +400,7 @@ impl Administration<'_> {
                 let to = EntityNames::of_client(realm, &changed);
                 let may_grant =
                     actor.has_all_permissions_of(realm, realm.roles.of(Some(id)).map(|role| &role.id));
-                Box::pin(Rename { actor, from, to, may_grant }.follow(&tx, realm)).await?;
+                Rename { actor, from, to, may_grant }.follow(&tx, realm).await?;
                 let deleted = service_accounts::sync(&tx, actor, realm, &changed, now).await?;
                 if let Some(switch) = switch {
                     switch.write(&tx, realm, &changed, None).await?;
@@ -476,7 +476,7 @@ impl Administration<'_> {
         let realm_id = &realm.id;
         let id = &view.client.id;
         let roles: Vec<_> = realm.roles.of(Some(id)).map(|role| role.id.clone()).collect();
-        Box::pin(self.require_control_of_roles(actor, realm, &roles)).await?;
+        self.require_control_of_roles(actor, realm, &roles).await?;
         self.require_deletable(
             actor,
             realm,
@@ -486,7 +486,7 @@ impl Administration<'_> {
         .await?;
         let account = self.service_account(realm, id).await?.map(|account| account.user.id.clone());
         // A client that deletes itself leaves no copy: anonymous registrations could fill the database with them.
-        let copy = if keeps_copy { Some(Box::pin(self.copy_of(realm, view)).await?) } else { None };
+        let copy = if keeps_copy { Some(self.copy_of(realm, view).await?) } else { None };
         let copy = copy.as_ref();
         let deleted = DeletedEntities::client(realm, id);
         let was_there = self

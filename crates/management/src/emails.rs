@@ -14,7 +14,7 @@ use keyraft_core::{
         content::{EmailContent, EmailContext, EmailLink},
     },
 };
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{Attributes, DurationMs, OperationType, Realm, User, action_id};
 use keyraft_realm::{
     admin_roles::Permission, federation, representation::merge::invalid, required_actions::BuiltInAction,
@@ -96,6 +96,7 @@ impl Administration<'_> {
     /// # Errors
     /// As [`Self::check_action_email`]; [`Error::Invalid`] for an unknown action, or a password of a federated user;
     /// [`Error::Denied`] for a link that changes how a user with more permissions signs in.
+    #[boxed_future]
     pub async fn send_action_email(
         &self,
         actor: &Actor,

@@ -12,7 +12,7 @@ use keyraft_core::{
         audit::Audit,
     },
 };
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{
     EntityKind, OperationType, UnixMs,
     user::{GrantEnd, UserGrant},
@@ -155,6 +155,7 @@ impl Administration<'_> {
     /// # Errors
     /// [`Error::Denied`] unless the caller may both give and take away that access, and for their own account;
     /// [`Error::Invalid`] for a time that has passed; [`Error::NotFound`].
+    #[boxed_future]
     pub async fn set_end_date(
         &self,
         actor: &Actor,
@@ -165,7 +166,7 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         let id = &record.user.id;
         let granted = match grant {
-            Some(grant) => Box::pin(self.check_grant(actor, realm, record, grant)).await?,
+            Some(grant) => self.check_grant(actor, realm, record, grant).await?,
             None => require_may_disable(actor, realm, record).map(|()| None)?,
         };
         if actor.is_administrator(realm, id) {
@@ -189,7 +190,7 @@ impl Administration<'_> {
             return Err(invalid("until", format!("A user has at most {MAX_GRANT_ENDS} end dates.")));
         }
         if granted.is_some() {
-            Box::pin(self.change_directory_grant(actor, realm, record, grant, MembershipEdit::Add)).await?;
+            self.change_directory_grant(actor, realm, record, grant, MembershipEdit::Add).await?;
         }
         let audit = granted.into_iter().fold(audit, |audit, granted| granted.and(audit));
         self.write_audited(&audit, async |tx| {
@@ -222,6 +223,7 @@ impl Administration<'_> {
     }
 
     /// Checks that the caller may give and take away a grant. Returns the event of giving it, if the user lacks it.
+    #[boxed_future]
     async fn check_grant(
         &self,
         actor: &Actor,
@@ -250,6 +252,7 @@ impl Administration<'_> {
     }
 
     /// Writes a grant or its removal to the user's directory, if a mapper there has the role or group.
+    #[boxed_future]
     async fn change_directory_grant(
         &self,
         actor: &Actor,

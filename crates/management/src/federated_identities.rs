@@ -135,7 +135,7 @@ impl Administration<'_> {
         loop {
             let linked = self.users_by_federated_identity(realm, provider, "", BATCH).await?;
             if linked.is_empty() {
-                return Box::pin(self.end_sessions_of_provider(realm, provider)).await;
+                return self.end_sessions_of_provider(realm, provider).await;
             }
             for user in linked {
                 self.change_user(realm, &user, |user| user.remove_federated_identity(provider)).await?;

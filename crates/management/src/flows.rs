@@ -231,10 +231,10 @@ impl Administration<'_> {
                     // Only `manage-realm` changes flows, and may take any alias.
                     let from = EntityNames::of_flow(&old.alias);
                     let to = EntityNames::of_flow(&flow.alias);
-                    Box::pin(
-                        Rename { actor: &Actor::system(), from, to, may_grant: true }.follow(&tx, realm),
-                    )
-                    .await?;
+
+                    Rename { actor: &self.system_actor(), from, to, may_grant: true }
+                        .follow(&tx, realm)
+                        .await?;
                 }
             }
             Ok(result)

@@ -15,7 +15,7 @@ use keyraft_core::{
     },
     references::{EntityNames, Rename},
 };
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{Conflict, EntityKind, Group, GroupId, OperationType, ResourceType};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -201,10 +201,10 @@ impl Administration<'_> {
             return Err(Error::Conflict { what: Conflict::SiblingGroup, name: name.to_owned() });
         }
         let renamed = Group { name: name.to_owned(), ..group.clone() };
-        Box::pin(self.require_group_stays_mapped(actor, realm, group, &renamed)).await?;
+        self.require_group_stays_mapped(actor, realm, group, &renamed).await?;
         let audit = tree.audit(actor, realm, OperationType::Update, &group.id).input(input);
         let audit = self.check_memberships(actor, realm, Some(audit), memberships).await?;
-        Box::pin(self.change_directory_groups(actor, realm, memberships)).await?;
+        self.change_directory_groups(actor, realm, memberships).await?;
         let realm_id = &realm.id;
         let id = &group.id;
         let written = self
@@ -277,7 +277,7 @@ impl Administration<'_> {
         let parents = group.parent.iter().chain(parent).cloned().collect();
         self.require_control_of_subgroup(actor, realm, &group.id, parents).await?;
         let moved = Group { parent: parent.cloned(), ..group.clone() };
-        Box::pin(self.require_group_stays_mapped(actor, realm, group, &moved)).await?;
+        self.require_group_stays_mapped(actor, realm, group, &moved).await?;
         let audit = tree.audit_insertion(actor, realm, parent).input(input);
         let realm_id = &realm.id;
         let id = &group.id;
@@ -479,6 +479,7 @@ fn conflict(parent: Option<&GroupId>, name: &str) -> Error {
 }
 
 /// Updates the references to a group that is created, or renamed or moved from `before`.
+#[boxed_future]
 async fn follow(
     tx: &Tx,
     actor: &Actor,
@@ -494,9 +495,8 @@ async fn follow(
     };
     let may_grant = actor.has_every_permission()
         || realm.groups.subtree(&group.id).iter().chain(&group.parent).all(|id| may_join(realm, id, actor));
-    Box::pin(
-        Rename { actor, from, to: EntityNames::of_group(tx, realm, group).await?, may_grant }
-            .follow(tx, realm),
-    )
-    .await
+
+    Rename { actor, from, to: EntityNames::of_group(tx, realm, group).await?, may_grant }
+        .follow(tx, realm)
+        .await
 }

@@ -20,7 +20,7 @@ use keyraft_core::{
     },
 };
 use keyraft_crypto::random;
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{
     Attributes, Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, JsonObject, ListKey,
     OperationType, Organization, OrganizationId, ProviderEntries, Realm, ResourceType,
@@ -421,6 +421,7 @@ impl Administration<'_> {
     }
 
     /// Checks the permissions and the input for a new provider, and returns the provider to store.
+    #[boxed_future]
     pub(crate) async fn check_new_provider(
         &self,
         actor: &Actor,
@@ -435,7 +436,7 @@ impl Administration<'_> {
         }
         own_settings::check_config(None, idp.config.as_ref())?;
         require_vault_access(actor, input, None)?;
-        Box::pin(self.require_control_of_provider(actor, view, None, &idp)).await?;
+        self.require_control_of_provider(actor, view, None, &idp).await?;
         Ok(idp)
     }
 
@@ -456,7 +457,7 @@ impl Administration<'_> {
         if input.alias.as_deref().is_some_and(|representation| representation != alias) {
             return Err(invalid("alias", "Identity Provider alias cannot be changed"));
         }
-        Box::pin(self.require_control_of_provider(actor, view, Some(&was), &idp)).await?;
+        self.require_control_of_provider(actor, view, Some(&was), &idp).await?;
         if let Some(organization) = was.organization_id.as_ref().and_then(|id| view.organizations.find(id)) {
             check_domain(organization, input.config(DOMAIN))?;
         }
@@ -509,7 +510,7 @@ impl Administration<'_> {
         find(&view.settings, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
         actor.require_no_workflow_on_provider(alias)?;
         crate::organizations::require_unneeded(view.organizations.iter(), alias)?;
-        Box::pin(self.require_control_of_linked_users(actor, view, alias)).await?;
+        self.require_control_of_linked_users(actor, view, alias).await?;
         // Delete federated identities first: after a failure, none may be left for a later provider with the same
         // alias.
         self.remove_federated_identities(view, alias).await?;

@@ -91,7 +91,7 @@ impl Administration<'_> {
         let Some(query) = &restrict(actor, realm, query) else { return Ok(Vec::new()) };
         let max = max.unwrap_or(i64::MAX);
         if federation::has_providers(realm) {
-            return Box::pin(self.list_with_directories(realm, query, first, max)).await;
+            return self.list_with_directories(realm, query, first, max).await;
         }
         Ok(values(users::search::search(&self.store, &realm.id, query, first, max).await?))
     }

@@ -4,7 +4,6 @@ use futures::future::BoxFuture;
 use keyraft_core::{
     Core, Error, RealmView, RolesOf, UserRecord,
     auth::login_effects::{DocumentRequest, LoginEffects},
-    identity::actor::Actor,
 };
 use keyraft_model::{Client, UnixMs, script::ScriptEffect};
 use keyraft_realm::{client_secrets::RotationPeriods, representation::role::RoleRepresentation};
@@ -64,7 +63,7 @@ async fn change_membership(
     effect: &ScriptEffect,
 ) -> Result<(), Error> {
     let admin = core.admin();
-    let actor = Actor::system();
+    let actor = core.system_actor();
     match effect {
         ScriptEffect::Role(id, is_granted) if user.roles.contains(id) != *is_granted => {
             let client = realm.roles.find(id).and_then(|role| role.client.as_ref());

@@ -6,7 +6,7 @@ use keyraft_core::{
     auth::attempts,
     identity::actor::{Actor, AdminResource},
 };
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{EntityKind, OperationType, ResourceType, UserId};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::{
@@ -107,7 +107,7 @@ impl Administration<'_> {
             path = format!("{path}/{user}");
         } else {
             actor.require(realm, Permission::ManageUsers, AdminResource::AllUsers)?;
-            Box::pin(self.clear_all_failures(actor, realm)).await?;
+            self.clear_all_failures(actor, realm).await?;
         }
         self.write_audit(&actor.audit(realm, OperationType::Delete, ResourceType::UserLoginFailure, path))
             .await
@@ -153,18 +153,19 @@ impl Administration<'_> {
         if !realm.migrated_lockouts(now).iter().any(|(id, _)| is_cleared(id)) {
             return Ok(());
         }
-        Box::pin(self.write(async |tx| {
+        self.write(async |tx| {
             let mut found = realms::find(&tx, &realm.id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
             let mut lockouts = found.value.migrated_lockouts(now);
             lockouts.retain(|(id, _)| !is_cleared(id));
             found.value.set_migrated_lockouts(&lockouts);
             realms::update(&tx, &found.value, found.ver).await?;
             Ok::<_, Error>(())
-        }))
+        })
         .await
     }
 
     /// Uses one command for the realm, unless a more privileged user may have failures.
+    #[boxed_future]
     async fn clear_all_failures(&self, actor: &Actor, realm: &RealmView) -> Result<(), Error> {
         let view = self.sessions.view().await?;
         let has_failures = |record: &UserRecord| attempts::failures(&view, realm, &record.user.id).is_some();

@@ -337,7 +337,7 @@ impl Administration<'_> {
         change(&mut after)?;
         require_mapper_types(actor, realm, &before, &after)?;
         own_settings::check_mappers(&before, &after)?;
-        Box::pin(self.require_control_of_mappers(actor, realm, owner, &before, &after)).await?;
+        self.require_control_of_mappers(actor, realm, owner, &before, &after).await?;
         match owner {
             MapperOwner::Client(id) => {
                 self.change_client(audit, realm, id, |client| change(&mut client.protocol_mappers)).await

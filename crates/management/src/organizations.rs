@@ -31,7 +31,7 @@ use keyraft_core::{
         memberships::join,
     },
 };
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{
     Conflict, EntityKind, HasSettings as _, Membership, OperationType, Organization, OrganizationId,
     ResourceType, User, UserId,
@@ -80,7 +80,7 @@ impl Administration<'_> {
         view: &RealmView,
         input: &OrganizationRepresentation,
     ) -> Result<Organization, Error> {
-        let (organization, audit) = Box::pin(self.check_new(actor, view, input)).await?;
+        let (organization, audit) = self.check_new(actor, view, input).await?;
         let realm = &view.id;
         let stored = &organization;
         let inserted =
@@ -117,11 +117,11 @@ impl Administration<'_> {
         }
         let mut renewed = check::filled(view, input, organization)?;
         claims::hold_back_unapproved(actor, view, organization, &mut renewed)?;
-        Box::pin(self.check_rules(actor, view, organization, &renewed)).await?;
+        self.check_rules(actor, view, organization, &renewed).await?;
         let rerouted = &domains::rerouted(actor, view, &renewed, input)?;
         if renewed.enabled != organization.enabled {
             self.require_managed_members(view, &organization.id, actor).await?;
-            Box::pin(self.require_control_of_organization(actor, view, &organization.id)).await?;
+            self.require_control_of_organization(actor, view, &organization.id).await?;
         }
         let realm = &view.id;
         let id = &organization.id;
@@ -366,6 +366,7 @@ impl Administration<'_> {
     }
 
     /// Checks the permission and the input for a new organization, and returns it with its admin event.
+    #[boxed_future]
     async fn check_new(
         &self,
         actor: &Actor,

@@ -6,11 +6,11 @@ use keyraft_authz::PolicySet;
 use keyraft_core::{
     Error, RealmView,
     identity::{
-        actor::Actor,
         audit::Audit,
         fine_grained::schema::{self, CLIENT_FIELD, CLIENT_ID, EntityType, is_imported},
     },
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, ClientUuid, EntityKind, Realm, UnixMs};
 use keyraft_realm::representation::{client::ClientRepresentation, merge::invalid};
 use keyraft_store::{clients, realms};
@@ -59,7 +59,7 @@ impl Administration<'_> {
         if !self.admin_permissions_enabled(&realm) {
             return realm;
         }
-        match Box::pin(self.complete_admin_permissions(&realm)).await {
+        match self.complete_admin_permissions(&realm).await {
             Ok(completed) => completed.unwrap_or(realm),
             Err(error) => {
                 tracing::warn!(realm = realm.name, %error, "failed to create the admin-permissions client");
@@ -90,6 +90,7 @@ impl Administration<'_> {
     }
 
     /// Adds what is missing of the client and its schema. Returns the new version of the realm if anything was.
+    #[boxed_future]
     async fn complete_admin_permissions(&self, realm: &RealmView) -> Result<Option<Arc<RealmView>>, Error> {
         let named = schema::client_of(realm);
         let set = self.resource_server_of(realm, named.as_ref()).await?;
@@ -129,7 +130,7 @@ impl Administration<'_> {
                 Some(_) => return Err(name_taken()),
                 None => {
                     clients::insert(&tx, realm_id, new).await?;
-                    service_accounts::add(&tx, &Actor::system(), realm, new, now).await?;
+                    service_accounts::add(&tx, &self.system_actor(), realm, new, now).await?;
                     new.id.clone()
                 }
             };

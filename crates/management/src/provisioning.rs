@@ -1,6 +1,5 @@
 //! Configures, tests, previews and reconciles the provisioning of a client's application.
 
-use futures::future::BoxFuture;
 use keyraft_core::{
     Error, RealmView,
     auth::client_access::AccessList,
@@ -10,7 +9,7 @@ use keyraft_core::{
     },
     provisioning::{ReconciliationPreview, reconcile, scope::ProvisioningScope},
 };
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{
     Client, ClientUuid, EntityKind, OperationType, ResourceType, UnixMs,
     secrets::{is_placeholder, names_vault},
@@ -276,20 +275,19 @@ impl Administration<'_> {
         if let Some(stored) = stored.filter(|stored| stored.settings.url == target.settings.url) {
             target.id.clone_from(&stored.id);
         }
-        Box::pin(ProvisioningScope::load(self, realm, &target).await?.test()).await
+        ProvisioningScope::load(self, realm, &target).await?.test().await
     }
 
     /// Returns the changes that a reconciliation would make, also for a disabled target.
-    pub fn preview_provisioning<'a>(
-        &'a self,
-        actor: &'a Actor,
-        realm: &'a RealmView,
-        client: &'a ClientUuid,
-    ) -> BoxFuture<'a, Result<ReconciliationPreview, Error>> {
-        Box::pin(async move {
-            let target = target(actor, realm, Permission::ViewClients, client)?;
-            ProvisioningScope::load(self, realm, target).await?.preview().await
-        })
+    #[boxed_future]
+    pub async fn preview_provisioning(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientUuid,
+    ) -> Result<ReconciliationPreview, Error> {
+        let target = target(actor, realm, Permission::ViewClients, client)?;
+        ProvisioningScope::load(self, realm, target).await?.preview().await
     }
 
     /// Returns the state of a target's reconciliation.

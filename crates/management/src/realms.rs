@@ -176,10 +176,11 @@ impl Administration<'_> {
                 not_before::keep_for_realm(&tx, &found.value, &mut changed).await?;
                 realms::update(&tx, &changed, found.ver).await?;
                 if admin_protections::are_on(&changed) && !admin_protections::are_on(&found.value) {
-                    Box::pin(super::admin_protections::add_scope(&tx, view)).await?;
+                    super::admin_protections::add_scope(&tx, view).await?;
                 }
                 if changed.name != found.value.name {
-                    rename_clients(&tx, master.as_deref(), &found.value, &changed).await?;
+                    rename_clients(&tx, &self.system_actor(), master.as_deref(), &found.value, &changed)
+                        .await?;
                 }
                 Ok::<_, Error>(())
             })
@@ -306,7 +307,13 @@ pub fn validate_name(name: &str) -> Result<(), Error> {
 }
 
 /// Updates the clients that contain the realm's name: its management client in `master`, and its own consoles.
-async fn rename_clients(tx: &Tx, master: Option<&RealmView>, was: &Realm, is: &Realm) -> Result<(), Error> {
+async fn rename_clients(
+    tx: &Tx,
+    system: &Actor,
+    master: Option<&RealmView>,
+    was: &Realm,
+    is: &Realm,
+) -> Result<(), Error> {
     if !is.master_admin_client.is_empty()
         && let Some(master) = master
         && let Some(mut found) = clients::find(tx, &master.id, &is.master_admin_client).await?
@@ -314,13 +321,9 @@ async fn rename_clients(tx: &Tx, master: Option<&RealmView>, was: &Realm, is: &R
         let from = EntityNames::of_client(master, &found.value);
         found.value.client_id = format!("{}-realm", is.name);
         clients::update(tx, &master.id, &found.value, found.ver).await?;
-        let rename = Rename {
-            actor: &Actor::system(),
-            from,
-            to: EntityNames::of_client(master, &found.value),
-            may_grant: true,
-        };
-        Box::pin(rename.follow(tx, master)).await?;
+        let rename =
+            Rename { actor: system, from, to: EntityNames::of_client(master, &found.value), may_grant: true };
+        rename.follow(tx, master).await?;
     }
     for client_id in ["account", "account-console", "security-admin-console"] {
         if let Some(mut found) = clients::find_by_client_id(tx, &is.id, client_id).await? {

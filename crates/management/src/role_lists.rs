@@ -8,7 +8,7 @@ use keyraft_core::{
         audit::Audit,
     },
 };
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{ClientUuid, EntityKind, OperationType, ResourceType, Role, RoleId, user::UserGrant};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -110,6 +110,7 @@ impl Administration<'_> {
     ///
     /// # Errors
     /// [`Error::NotFound`] for an unknown role; [`Error::Denied`], also for a role that the caller may not grant.
+    #[boxed_future]
     pub async fn grant_roles(
         &self,
         actor: &Actor,
@@ -148,7 +149,7 @@ impl Administration<'_> {
     ) -> Result<(Vec<RoleId>, Audit), Error> {
         self.require_manage_holder(actor, realm, list.holder).await?;
         let (roles, audit) = list.prepare(actor, realm, operation, roles)?;
-        Box::pin(self.require_control_of_holders(actor, realm, list.holder, &roles)).await?;
+        self.require_control_of_holders(actor, realm, list.holder, &roles).await?;
         Ok((roles, audit))
     }
 
@@ -183,7 +184,7 @@ impl Administration<'_> {
         let held: Vec<&Role> = held.filter(|role| role.client.as_ref() == list.client).collect();
         let roles: Vec<RoleId> = held.iter().map(|role| role.id.clone()).collect();
         check_grants(realm, list.holder, &roles, actor)?;
-        Box::pin(self.require_control_of_holders(actor, realm, list.holder, &roles)).await?;
+        self.require_control_of_holders(actor, realm, list.holder, &roles).await?;
         let audit = list.audit(actor, realm, OperationType::Delete)?;
         let audit = audit.verbatim(|| roles::representation::roles(realm, held, true));
         self.revoke_audited(actor, &audit, realm, list.holder, &roles).await
@@ -219,7 +220,7 @@ impl Administration<'_> {
         if !roles.iter().all(is_allowed) {
             return Err(BEYOND_CALLER);
         }
-        Box::pin(self.require_control_of_holders(actor, realm, holder, roles)).await?;
+        self.require_control_of_holders(actor, realm, holder, roles).await?;
         let resource = match holder {
             RolesOf::User(_) | RolesOf::Group(_) => ResourceType::RealmRoleMapping,
             RolesOf::Client(_) | RolesOf::Scope(_) => ResourceType::ClientScopeMapping,

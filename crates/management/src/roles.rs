@@ -12,7 +12,7 @@ use keyraft_core::{
     },
     references::{EntityNames, Rename},
 };
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{ClientUuid, Conflict, EntityKind, OperationType, ResourceType, Role, RoleId, User};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -152,7 +152,7 @@ impl Administration<'_> {
             return Err(Error::Denied("the role carries permissions that the caller lacks"));
         }
         if name != role.name {
-            Box::pin(self.require_role_stays_mapped(actor, realm, role)).await?;
+            self.require_role_stays_mapped(actor, realm, role).await?;
         }
         let audit = actor.audit(realm, OperationType::Update, resource_type(role), path(role)).input(input);
         let realm_id = &realm.id;
@@ -225,7 +225,7 @@ impl Administration<'_> {
         if !actor.may_grant(realm, &role.id) {
             return Err(Error::Denied("the role grants permissions that the caller lacks"));
         }
-        Box::pin(self.require_control_of_roles(actor, realm, std::slice::from_ref(&role.id))).await?;
+        self.require_control_of_roles(actor, realm, std::slice::from_ref(&role.id)).await?;
         self.require_deletable(actor, realm, &EntityNames::of_role(&self.store, realm, role).await?, &[])
             .await?;
         let realm_id = &realm.id;
@@ -288,6 +288,7 @@ pub(crate) fn taken(error: impl Into<Error>, what: Conflict, name: &str) -> Erro
 }
 
 /// Updates the references to a role that is created, or renamed from `before`.
+#[boxed_future]
 async fn follow(
     tx: &Tx,
     actor: &Actor,
@@ -300,8 +301,8 @@ async fn follow(
         None => EntityNames::default(),
     };
     let may_grant = actor.may_grant(realm, &role.id);
-    Box::pin(
-        Rename { actor, from, to: EntityNames::of_role(tx, realm, role).await?, may_grant }.follow(tx, realm),
-    )
-    .await
+
+    Rename { actor, from, to: EntityNames::of_role(tx, realm, role).await?, may_grant }
+        .follow(tx, realm)
+        .await
 }

@@ -250,7 +250,7 @@ impl Administration<'_> {
             return Ok(None);
         };
         self.record_scim_token_use(realm, &token, now).await;
-        Box::pin(self.provisioner(realm, token, references::sign_in_attributes(realm), now)).await.map(Some)
+        self.provisioner(realm, token, references::sign_in_attributes(realm), now).await.map(Some)
     }
 
     async fn record_scim_token_use(&self, realm: &RealmView, token: &ScimToken, now: UnixMs) {

@@ -1,6 +1,7 @@
 //! The stored values that make requests fail. `keyraft doctor` and the console's home page report them.
 
 use keyraft_core::{Error, RealmView, auth::admission::login_hook, authorization::resource_servers};
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, ClientUuid, HookKind, RealmId, secrets::is_placeholder};
 use keyraft_realm::pattern_settings::UnsupportedPattern;
 use keyraft_store::{Db, ReadSource, clients};
@@ -53,6 +54,7 @@ pub async fn of_realm(
 }
 
 /// Checks a realm's authorization policies. It reads every resource server, which is too costly for the home page.
+#[boxed_future]
 pub async fn of_policies(db: &Db, realm: &RealmId) -> Result<Vec<UnusableSetting>, Error> {
     let sets = db.read(async |tx| resource_servers::read_all(&tx, realm).await).await?;
     let mut found = Vec::new();

@@ -31,7 +31,7 @@ use keyraft_core::{
     services::events::AdminChange,
 };
 use keyraft_crypto::Secret;
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{
     ClientUuid, Conflict, Credential, EntityKind, Group, GroupId, MultiAttributes, OperationType, UnixMs,
     User, UserId, action_id::UPDATE_PASSWORD, credential_type::PASSWORD, text as fold, user::Blocker,
@@ -83,6 +83,7 @@ impl Administration<'_> {
     }
 
     /// Updates a user with an input whose `attributes` may depend on the stored user.
+    #[boxed_future]
     async fn update_user_with(
         &self,
         actor: &Actor,
@@ -109,12 +110,12 @@ impl Administration<'_> {
         }
         // A block without a record may be an administrator's, and its sessions a thief's.
         if representation.is_authoritative && representation.enabled == Some(true) && !record.user.enabled {
-            Box::pin(self.end_all_sessions(actor, realm, &record.user.id)).await?;
+            self.end_all_sessions(actor, realm, &record.user.id).await?;
         }
         // Otherwise the end date would stay, and disable the user again.
         if representation.enabled == Some(true) && record.user.blocker() == Some(Blocker::EndDate) {
             actor.require_permissions_of_user(realm, record)?;
-            Box::pin(self.end_account_if_due(realm, &record.user.id)).await?;
+            self.end_account_if_due(realm, &record.user.id).await?;
         }
         let disabling = Disabling::by_update(actor, representation);
         let now = self.now().await?;
@@ -125,9 +126,9 @@ impl Administration<'_> {
             let values = validate_update(&self.store, realm, record, representation, actor).await?;
             let mut changed = record.user.clone();
             change(&mut changed, values, representation, actions.as_deref());
-            Box::pin(self.update_entry(realm, &record.user, &changed)).await?;
+            self.update_entry(realm, &record.user, &changed).await?;
         }
-        Box::pin(self.change_directory_groups(actor, realm, memberships)).await?;
+        self.change_directory_groups(actor, realm, memberships).await?;
         let realm_id = &realm.id;
         let id = &record.user.id;
         let unique_email = !realm.duplicate_emails_allowed;
@@ -181,7 +182,7 @@ impl Administration<'_> {
             self.clear_failures(realm, Some(id)).await?;
         }
         if representation.enabled == Some(false) {
-            Box::pin(self.finish_disabling(actor, realm, id, disabling)).await?;
+            self.finish_disabling(actor, realm, id, disabling).await?;
         }
         // Last, because a directory's refusal must not keep the sessions of a user who is now disabled.
         if let Some(password) = for_directory {
@@ -190,7 +191,7 @@ impl Administration<'_> {
         }
         // The wrong OTPs came from a holder of the earlier password.
         if new.iter().any(|new| new.credential.kind == PASSWORD) {
-            Box::pin(self.lift_otp_limit(realm, id)).await?;
+            self.lift_otp_limit(realm, id).await?;
         }
         Ok(())
     }
@@ -226,7 +227,7 @@ impl Administration<'_> {
         self.events.report_admin_change(realm, record, AdminChange::CredentialSet(PASSWORD), issuer);
 
         // The wrong OTPs came from a holder of the earlier password.
-        Box::pin(self.lift_otp_limit(realm, &user.id)).await
+        self.lift_otp_limit(realm, &user.id).await
     }
 
     /// Builds the service account user of a client.

@@ -2,6 +2,7 @@
 
 use keyraft_cluster::session::SessionNotes;
 use keyraft_core::{Error, auth::migrated::PublicSid};
+use keyraft_macros::boxed_future;
 use keyraft_web::RequestOrigin;
 use keyraft_wire::oidc::claims::Claims;
 
@@ -16,6 +17,7 @@ impl Bearer {
     /// Whether the token's audience includes this client.
     ///
     /// A lightweight token has no `aud`, so its audience is computed as for introspection.
+    #[boxed_future]
     pub async fn is_for(&self, oidc: &Oidc, origin: &RequestOrigin, client_id: &str) -> Result<bool, Error> {
         let Self { realm, client, user, token, .. } = self;
         let is_named = token.texts("aud").contains(&client_id);

@@ -79,7 +79,7 @@ impl Bearer {
         let Self { realm, user, client, scopes, token, .. } = self.clone();
         // Prevents privilege escalation: the party that a token was made for must not gain the other roles of `azp`.
         let token_roles = if may_have_foreign_roles(&token) {
-            let stated = Box::pin(oidc.core.roles_of_token(&realm, &token.claims)).await?;
+            let stated = oidc.core.roles_of_token(&realm, &token.claims).await?;
             Some(realm.roles.effective(&stated).into_iter().map(|role| role.id.clone()).collect())
         } else {
             None

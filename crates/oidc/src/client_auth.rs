@@ -190,13 +190,12 @@ pub async fn authenticate(
     if let Some(assertion) = params.get("client_assertion")
         && params.get("client_assertion_type") == Some(JWT_BEARER)
     {
-        // Boxed: keys may have to be fetched, and few clients use assertions.
-        return Box::pin(assertion::authenticate(oidc, req, params, assertion)).await;
+        return assertion::authenticate(oidc, req, params, assertion).await;
     }
     if let Some(assertion) = params.get("client_assertion")
         && params.get("client_assertion_type") == Some(federated::JWT_SPIFFE)
     {
-        return Box::pin(federated::authenticate(oidc, req, params, assertion)).await;
+        return federated::authenticate(oidc, req, params, assertion).await;
     }
     Ok(without_assertion(oidc, req, params).await?.0)
 }
@@ -229,8 +228,7 @@ async fn without_assertion(
     };
     let client = find(oidc, req, presented.client_id).await?;
     let used = if !client.client.public_client && client.client.client_authenticator_type == "client-x509" {
-        // Boxed: keys may have to be fetched.
-        Box::pin(certificate::verify(oidc, req, &client.client)).await?;
+        certificate::verify(oidc, req, &client.client).await?;
         None
     } else {
         let verified = verify(oidc, req, &client, &presented);

@@ -25,6 +25,7 @@ use keyraft_login::{
     flow::{self, FlowCompletion, FlowFacts, FlowFailure, FlowProgress, Flows, NextStep, Prompt},
     second_factor,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, Credential, UnixMs, credential_type};
 use keyraft_realm::{
     flows::providers::{CERTIFICATE, DirectStep, REDIRECTOR},
@@ -77,7 +78,7 @@ impl Authenticated {
             return Ok(());
         }
         let ending = keyraft_core::auth::logout::end_several(core, &req.realm, &req.issuer, &displaced);
-        for ended in &Box::pin(ending).await? {
+        for ended in &ending.await? {
             core.events.emit(&login.logout_event(ended, &cx.client.client.client_id, req.ip()));
         }
         Ok(())
@@ -111,7 +112,7 @@ pub(crate) async fn authenticate(
     // Each turn answers another execution, so the loop ends.
     let completion = loop {
         let step = match run.step(alias) {
-            Err(FlowFailure::AwaitsScript(script)) => match Box::pin(run.run_script(&script)).await {
+            Err(FlowFailure::AwaitsScript(script)) => match run.run_script(&script).await {
                 Ok(()) => continue,
                 Err(error) => Err(error),
             },
@@ -159,7 +160,7 @@ pub(crate) async fn authenticate(
     if !hooks.is_empty() {
         let credentials = &run.verified();
         let login = cx.login_details(AdmissionPath::PasswordGrant, GrantLogin { credentials, scope: None });
-        Box::pin(cx.ask_login_hooks(&passed.user, &hooks, login)).await?;
+        cx.ask_login_hooks(&passed.user, &hooks, login).await?;
     }
     Ok(passed)
 }
@@ -257,7 +258,7 @@ impl FlowRun<'_> {
             Some(DirectStep::Username) => self.username().await.map(|()| ""),
             Some(DirectStep::Password) => self.password().await.map(|()| credential_type::PASSWORD),
             Some(DirectStep::Otp) => self.verify_otp().await.map(|()| credential_type::OTP),
-            Some(DirectStep::X509) => Box::pin(self.certificate(prompt)).await.map(|()| CERTIFICATE),
+            Some(DirectStep::X509) => self.certificate(prompt).await.map(|()| CERTIFICATE),
             None => {
                 let other = prompt.authenticator;
                 tracing::warn!(?other, "the direct grant flow has a step that a token request cannot answer");
@@ -329,6 +330,7 @@ impl FlowRun<'_> {
         }
     }
 
+    #[boxed_future]
     async fn verify_otp(&mut self) -> Result<(), GrantError> {
         let GrantContext { oidc, req, .. } = self.cx;
         let code = otp(&self.cx);
@@ -385,7 +387,7 @@ impl FlowRun<'_> {
             && (skips_factor
                 || oidc.core.requires_second_factor(&req.realm, Some(&client.client), user).await?)
         {
-            Box::pin(self.verify_otp()).await?;
+            self.verify_otp().await?;
             self.progress.passed.insert(credential_type::OTP.into(), credential_type::OTP.to_owned());
         }
         Ok(())

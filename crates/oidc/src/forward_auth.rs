@@ -24,6 +24,7 @@ use keyraft_core::{
         eligibility, forward_auth,
     },
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, HasSettings as _, client_attribute};
 use keyraft_web::{
     RequestId, RequestOrigin, accept, failure,
@@ -109,10 +110,10 @@ impl<'a> Visit<'a> {
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let response = match path.strip_prefix(self.own_path.as_str()) {
             Some("/callback" | "/sign-in" | "/sign-out") if is_status_only => return Err(Refusal::OwnPath),
-            Some("/sign-in") => Box::pin(self.sign_in(query)).await?,
-            Some("/callback") => Box::pin(self.finish_sign_in(query)).await?,
+            Some("/sign-in") => self.sign_in(query).await?,
+            Some("/callback") => self.finish_sign_in(query).await?,
             Some("/sign-out") => self.sign_out()?,
-            _ if self.api_key().is_some() => return Box::pin(self.admit_key()).await,
+            _ if self.api_key().is_some() => return self.admit_key().await,
             _ => match self.admit().await {
                 // The login shows a user without access its own page, where they can change the account.
                 Err(Refusal::SignedOut | Refusal::NotAdmitted)
@@ -149,6 +150,7 @@ impl<'a> Visit<'a> {
     }
 
     /// Like [`Self::admit`] for a request with a key, whatever its cookies.
+    #[boxed_future]
     async fn admit_key(&self) -> Result<Response, Refusal> {
         if identity::is_imitated(&self.req.headers) {
             return Err(Refusal::ImitatedHeader);

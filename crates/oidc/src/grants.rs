@@ -343,14 +343,14 @@ impl<'a> GrantContext<'a> {
     ) -> Result<Admitted, GrantError> {
         let admitted = self.oidc.core.admit(path, &self.req.realm, Some(self.client), user, evidence).await?;
         if matches!(admitted, Err(AdmissionRefusal::LoginHook)) {
-            return Box::pin(self.admit_by_hook(path, user, evidence, login)).await;
+            return self.admit_by_hook(path, user, evidence, login).await;
         }
         admitted.map_err(|refusal| self.refused(path, self.client, user, refusal))
     }
 
     /// Admits a user to another client that the tokens are for.
     async fn admit_audience(&self, audience: &ClientView, user: &Admitted) -> Result<Admitted, GrantError> {
-        let admitted = Box::pin(self.oidc.core.admit_audience(&self.req.realm, audience, user)).await?;
+        let admitted = self.oidc.core.admit_audience(&self.req.realm, audience, user).await?;
         admitted.map_err(|refusal| self.refused(AdmissionPath::Audience, audience, &user.user.id, refusal))
     }
 

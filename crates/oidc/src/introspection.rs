@@ -16,6 +16,7 @@ use keyraft_core::{
     auth::{eligibility, migrated::PublicSid},
     services::external_mappers::{ClaimsPurpose, MapperFailure},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Event, EventError, EventType, HasSettings as _, RefusalReason, UnixMs, client_attribute,
 };
@@ -202,7 +203,7 @@ async fn answer(
     let now = oidc.core.now().await?;
     let is_key = api_keys::is_key(presented) && kinds.contains(&TokenKind::Id);
     let checked = if is_key {
-        let checked = Box::pin(api_keys::check(oidc, req, presented, now)).await;
+        let checked = api_keys::check(oidc, req, presented, now).await;
         checked.map(|(token, live)| (Arc::new(token), live))
     } else {
         let mut found = kinds
@@ -210,7 +211,7 @@ async fn answer(
             .filter_map(|kind| oidc.signatures.verify(*kind, &req.realm, &req.issuer, presented, now).ok());
         let Some(token) = found.next() else { return Ok(None) };
         let checked = if token.is_refresh() {
-            Box::pin(check_refresh_token(oidc, req, &token, is_hinted)).await
+            check_refresh_token(oidc, req, &token, is_hinted).await
         } else {
             live::accept(oidc, &req.realm, &token, |live| is_admitted(oidc, req, &client, live)).await
         };
@@ -251,6 +252,7 @@ async fn is_admitted(
 }
 
 /// Checks a refresh token on a confirmed view, because a node with a read lease may not know yet that it is spent.
+#[boxed_future]
 async fn check_refresh_token(
     oidc: &Oidc,
     req: &RealmRequest,

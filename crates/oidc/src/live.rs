@@ -225,7 +225,7 @@ pub(crate) async fn check(
         return Err(Inactive::Revoked(Revocation::TokenId));
     }
     if token.is_from_api_key() {
-        return Box::pin(agents::api_keys::check_token(oidc, realm, token, view.now())).await;
+        return agents::api_keys::check_token(oidc, realm, token, view.now()).await;
     }
     let (user, session) = match token.session() {
         Some(named) => {
@@ -268,7 +268,7 @@ pub(crate) async fn check(
     }
     let mut live = ActiveToken::new(client, user, session);
     if agents::holds(realm, token) {
-        Box::pin(agents::delegation::check(oidc, realm, token, &mut live, view.now())).await?;
+        agents::delegation::check(oidc, realm, token, &mut live, view.now()).await?;
     }
     Ok(live)
 }

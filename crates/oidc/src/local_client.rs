@@ -93,8 +93,7 @@ async fn redeem_as(
     };
     let about = &OnceLock::new();
     let events = GrantEvents { oidc, req, grant, params, about };
-    let result =
-        Box::pin(token::redeem(grant, GrantContext { oidc, req, client, params, about, key: None })).await;
+    let result = token::redeem(grant, GrantContext { oidc, req, client, params, about, key: None }).await;
     match &result {
         Ok(tokens) => events.issued(client, tokens),
         Err(error) => events.emit_error(Some(client), error),

@@ -10,6 +10,7 @@ use keyraft_core::{
     services::external_mappers::ClaimsPurpose,
 };
 use keyraft_crypto::random;
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, HasSettings as _, UnixMs, client_attribute};
 use keyraft_realm::token_protection::{self, ProtectedContent};
 
@@ -38,6 +39,7 @@ pub fn fetches_encryption_key(client: &Client) -> bool {
 ///
 /// # Errors
 /// [`Error::Invalid`] for a protection that cannot be applied; the failure of a script; [`Error::Internal`] if a key fails.
+#[boxed_future]
 pub async fn issue(oidc: &Oidc, request: ExampleRequest<'_>) -> Result<(), Error> {
     let ExampleRequest { issuer, base_url, client, user, scope, .. } = request;
     let realm = &signing_realm(&oidc.core, request.realm, client).await?;

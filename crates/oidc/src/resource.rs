@@ -68,7 +68,7 @@ impl<'a> Resource<'a> {
         }
 
         // A mapper can add an audience that is no client.
-        let Some(found) = Box::pin(core.client(realm, audience)).await? else {
+        let Some(found) = core.client(realm, audience).await? else {
             return Ok(is_named.then_some(urn));
         };
         let stored = match found.client.attribute(client_attribute::RESOURCE_URL) {
@@ -76,7 +76,7 @@ impl<'a> Resource<'a> {
             Some(url) if is_same_resource(url, self.0) => url.to_owned(),
             _ => return Ok(None),
         };
-        let admission = Box::pin(core.admit_audience(realm, &found, user)).await?;
+        let admission = core.admit_audience(realm, &found, user).await?;
         Ok(admission.is_ok().then_some(stored))
     }
 

@@ -16,6 +16,7 @@ use keyraft_cluster::{
     session::{SessionKind, UserSession},
 };
 use keyraft_core::{ClientView, auth::migrated::public_sid};
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, DurationMs, EventError, EventType, RefusalReason, UnixMs};
 use keyraft_realm::client_policies::{PolicyEvent, PolicyViolation};
 use keyraft_web::Form;
@@ -174,6 +175,7 @@ fn emit_event(oidc: &Oidc, req: &RealmRequest, client: &ClientView, revoked: &Re
 }
 
 /// Deletes a personal API key of this client, and emits the event.
+#[boxed_future]
 async fn revoke_key(
     oidc: &Oidc,
     req: &RealmRequest,
@@ -209,7 +211,7 @@ async fn revoke_token(
     let required_key = check_policies(oidc, req, &client.client, params).await?;
     let presented = params.get("token").ok_or(RevocationError::NoToken)?;
     if api_keys::is_key(presented) {
-        return Box::pin(revoke_key(oidc, req, &client.client, presented)).await.map(|()| None);
+        return revoke_key(oidc, req, &client.client, presented).await.map(|()| None);
     }
     let view = oidc.core.sessions.view().await?;
     let verify = |kind| oidc.signatures.verify(kind, &req.realm, &req.issuer, presented, view.now()).ok();

@@ -13,6 +13,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use http::{Method, StatusCode};
+use keyraft_macros::boxed_future;
 use keyraft_model::{HasSettings as _, RefusalReason, client_attribute};
 use keyraft_realm::{client_policies::PolicyViolation, token_protection::ProtectedContent};
 use keyraft_web::Form;
@@ -188,6 +189,7 @@ pub(crate) async fn check_request(
 }
 
 /// Checks the request, redeems the grant and issues the tokens.
+#[boxed_future]
 pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Result<TokenSet, TokenError> {
     let grants::GrantContext { oidc, req, client, about, .. } = cx;
     let (key, mut check) = check_request(grant, cx).await?;
@@ -225,7 +227,7 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     match issue::issue(oidc, req, cx.params, client, authorization, &check.effects).await {
         Ok(mut tokens) => {
             if let Some(renewal) = renewal
-                && !Box::pin(renewal.is_granted(&cx, &tokens.access_claims())).await?
+                && !renewal.is_granted(&cx, &tokens.access_claims()).await?
             {
                 return Err(GrantError::PermissionWithdrawn.into());
             }
@@ -239,7 +241,7 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
                 *id_token = encryption::nest(recipient.as_ref(), std::mem::take(id_token))?;
             }
             if let Some(rotation) = pending_rotation {
-                Box::pin(rotation.record(&cx)).await?;
+                rotation.record(&cx).await?;
             }
             Ok(tokens)
         }

@@ -8,6 +8,7 @@ use keyraft_login::{
     protocol::{BrowserContext, LoginRequest},
     realm_request::RealmRequest,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventError, EventType};
 use keyraft_web::{Fields, Form, Query};
 use keyraft_wire::saml::{
@@ -44,7 +45,7 @@ pub(crate) async fn get(
 ) -> Response {
     let decoded = ReceivedMessage::from_query(raw.as_deref().unwrap_or_default());
     let arrival = Arrival { binding: Binding::Redirect, fields: &query, decoded };
-    Box::pin(receive(&saml, req, &query, arrival)).await
+    receive(&saml, req, &query, arrival).await
 }
 
 /// Handles the POST and SOAP bindings.
@@ -55,7 +56,7 @@ pub(crate) async fn post(
     request: Request,
 ) -> Response {
     if soap::is_soap(&req.headers) {
-        return Box::pin(soap::dispatch(&saml, &req, request)).await;
+        return soap::dispatch(&saml, &req, request).await;
     }
     let form = match Form::from_request(request, &saml).await {
         Ok(Form(form)) => form,
@@ -67,7 +68,7 @@ pub(crate) async fn post(
     {
         return page;
     }
-    Box::pin(receive(&saml, req, &query, Arrival { binding: Binding::Post, fields: &form, decoded })).await
+    receive(&saml, req, &query, Arrival { binding: Binding::Post, fields: &form, decoded }).await
 }
 
 /// The client's URL name in the path.
@@ -84,9 +85,7 @@ pub(crate) async fn initiate(
     Query(query): Query,
 ) -> Response {
     let prepared = match Endpoint::open(&saml.core, &req) {
-        Ok(endpoint) => {
-            Box::pin(sign_on::unsolicited(endpoint, &path.url_name, query.get("RelayState"))).await
-        }
+        Ok(endpoint) => sign_on::unsolicited(endpoint, &path.url_name, query.get("RelayState")).await,
         Err(refusal) => Err(refusal.into()),
     };
     match prepared {
@@ -95,6 +94,7 @@ pub(crate) async fn initiate(
     }
 }
 
+#[boxed_future]
 async fn receive(saml: &Saml, req: RealmRequest, query: &Fields, arrival: Arrival<'_>) -> Response {
     let core = &saml.core;
     let event = arrival.event();
@@ -103,8 +103,8 @@ async fn receive(saml: &Saml, req: RealmRequest, query: &Fields, arrival: Arriva
         Err(failure) => return failure.into_page(core, &req, event).await,
     };
     let answered = match step {
-        Step::LogoutRequest => Box::pin(logout::request(saml, &req, accepted)).await,
-        Step::LogoutResponse => Box::pin(logout::response(saml, &req, accepted)).await,
+        Step::LogoutRequest => logout::request(saml, &req, accepted).await,
+        Step::LogoutResponse => logout::response(saml, &req, accepted).await,
         Step::SignOn(Plan::Login(request)) => {
             // A posted request cannot be reloaded, and comes without the cookies that are not `SameSite=None`.
             let redirects =
@@ -161,7 +161,7 @@ impl Arrival<'_> {
         let endpoint = Endpoint::open(&saml.core, req)?;
         if let Some(artifact) = self.fields.get("SAMLart") {
             let relay_state = self.fields.get("RelayState");
-            return Box::pin(fetch::accept(endpoint, artifact, self.binding, relay_state)).await;
+            return fetch::accept(endpoint, artifact, self.binding, relay_state).await;
         }
         let refusal = match &self.decoded {
             Ok(Some(received)) => return endpoint.accept(received).await,

@@ -96,7 +96,7 @@ async fn certificates(
         }
         return Ok(found);
     };
-    let entities = Box::pin(core.saml_client_metadata(&realm.id, client, url, freshness)).await;
+    let entities = core.saml_client_metadata(&realm.id, client, url, freshness).await;
     let entities =
         entities.map_err(|error| Error::Key(format!("the client's metadata cannot be read: {error}")))?;
     let role = own_entity(&entities, &client.client_id).and_then(|entity| entity.service_provider.as_ref());

@@ -16,6 +16,7 @@ use keyraft_login::{
     logout::{AwaitedParty, Logout, LogoutInitiator, Sequence, VISITOR, saml_status},
     realm_request::RealmRequest,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{DurationMs, Event, EventError, EventType, HasSettings as _, UnixMs, saml_attribute};
 use keyraft_web::{CookieJar, Fields, Frame, Page, pages::FormPostPage};
 use keyraft_wire::saml::{
@@ -42,6 +43,7 @@ const TOLERANCE: DurationMs = DurationMs::from_secs(60);
 const REPOSTED: &str = "reposted";
 
 /// Handles a `LogoutRequest` that came through the browser.
+#[boxed_future]
 pub(crate) async fn request(
     saml: &Saml,
     req: &RealmRequest,
@@ -69,7 +71,7 @@ pub(crate) async fn request(
         reply: reply.binding.zip(url.as_deref()),
     };
     ending.run(&mut sequence, &selection, own.as_deref()).await?;
-    let mut response = Box::pin(logout.start(sequence)).await?;
+    let mut response = logout.start(sequence).await?;
     if own.is_some() {
         logout.clear_cookies(response.headers_mut());
     }
@@ -77,6 +79,7 @@ pub(crate) async fn request(
 }
 
 /// Handles a `LogoutRequest` that came by SOAP, and returns the unsigned `LogoutResponse`.
+#[boxed_future]
 pub(crate) async fn soap_request(
     saml: &Saml,
     req: &RealmRequest,
@@ -98,6 +101,7 @@ pub(crate) async fn soap_request(
 }
 
 /// Handles a `LogoutResponse` that came through the browser.
+#[boxed_future]
 pub(crate) async fn response(
     saml: &Saml,
     req: &RealmRequest,
@@ -116,7 +120,7 @@ pub(crate) async fn response(
     let is_complete =
         is_gone && !lacks_signature && status.detail.as_deref() != Some(uri::STATUS_PARTIAL_LOGOUT);
     let key = response.in_response_to.as_deref().unwrap_or_default();
-    let next = Box::pin(logout.resume(key, &AwaitedParty::Client(client.id.clone()), is_complete)).await?;
+    let next = logout.resume(key, &AwaitedParty::Client(client.id.clone()), is_complete).await?;
     let next = next.ok_or_else(|| {
         Refusal::invalid(
             EventError::InvalidLogoutResponse,
@@ -239,7 +243,7 @@ impl Ending<'_> {
         }
         for session in &selection.sessions {
             let is_own = own.is_some_and(|own| own.sid == session.sid);
-            if let Some(ended) = Box::pin(self.logout.end(sequence, session, is_own)).await? {
+            if let Some(ended) = self.logout.end(sequence, session, is_own).await? {
                 events.emit(&self.event(ended).await);
             }
         }

@@ -7,6 +7,7 @@ use keyraft_core::{
     auth::admission::SecondFactor,
     services::external_mappers::{ClaimsPurpose, transient_session},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, HasSettings as _, UnixMs, saml_attribute};
 
 use crate::{
@@ -36,6 +37,7 @@ pub fn fetches_encryption_key(client: &Client) -> bool {
 ///
 /// # Errors
 /// [`Error::Invalid`] if a login would be refused for a mapper, a value or a key; the failure of a script.
+#[boxed_future]
 pub async fn issue(core: &Core, request: ExampleRequest<'_>) -> Result<Rehearsed, Error> {
     let ExampleRequest { realm, issuer, user, .. } = request;
     let mut settings = request.client.client.clone();

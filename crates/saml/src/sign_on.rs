@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use keyraft_core::{ClientView, auth::migrated::OpenLogin};
 use keyraft_login::protocol::LoginRequest;
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, EventError, HasSettings as _, PageError, RefusalReason, saml_attribute};
 use keyraft_realm::client_policies::{PolicyEvent, SamlAuthnRequest};
 use keyraft_wire::saml::{
@@ -99,6 +100,7 @@ pub(crate) fn plan(
 }
 
 /// Returns the client with a URL name, and its IdP-initiated login.
+#[boxed_future]
 pub(crate) async fn unsolicited(
     endpoint: Endpoint<'_>,
     url_name: &str,

@@ -7,6 +7,7 @@ use axum::{
 use http::{HeaderMap, StatusCode, header};
 use keyraft_core::{Core, Error, RealmView};
 use keyraft_login::realm_request::RealmRequest;
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, EventError, EventType};
 use keyraft_web::{body, extract::MAX_BODY};
 use keyraft_wire::saml::{
@@ -33,6 +34,7 @@ pub(crate) fn is_soap(headers: &HeaderMap) -> bool {
 }
 
 /// Handles an envelope at `/protocol/saml`.
+#[boxed_future]
 pub(crate) async fn dispatch(saml: &Saml, req: &RealmRequest, request: Request) -> Response {
     let received = match read(&saml.core, req, request).await {
         Ok(received) => received,
@@ -53,7 +55,7 @@ async fn answer(
         let refusal = Refusal::invalid(EventError::InvalidToken, "only a LogoutRequest is accepted by SOAP");
         return Err(refusal.of(&accepted.client.client).into());
     }
-    let response = Box::pin(logout::soap_request(saml, req, &accepted)).await?;
+    let response = logout::soap_request(saml, req, &accepted).await?;
     signed(&req.realm, &accepted.client.client, response)
 }
 

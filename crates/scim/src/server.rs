@@ -20,6 +20,7 @@ use axum::{
 };
 use http::{HeaderValue, Method, StatusCode, header};
 use keyraft_gateway::Gateway;
+use keyraft_macros::boxed_future;
 use keyraft_model::JsonObject;
 use keyraft_web::{
     RequestOrigin,
@@ -45,7 +46,7 @@ async fn serve(
     origin: RequestOrigin,
     request: Request,
 ) -> Response {
-    let error = match Box::pin(handle(&gateway, &realm, &path, &origin, request)).await {
+    let error = match handle(&gateway, &realm, &path, &origin, request).await {
         Ok(response) => return response,
         Err(error) => error,
     };
@@ -59,6 +60,7 @@ async fn serve(
     response
 }
 
+#[boxed_future]
 async fn handle(
     gateway: &Gateway,
     realm: &str,
@@ -83,7 +85,7 @@ async fn handle(
     let base_url = crate::base_url(&origin.issuer(&realm.settings));
     let admin = gateway.operations(actor.clone(), realm.clone());
     let cx = Context { gateway: gateway.clone(), admin, realm, actor, base_url, search, method, body };
-    match Box::pin(route(&cx, &path)).await {
+    match route(&cx, &path).await {
         // Keycloak gives no reason. A SCIM token lacks no other permission, and its operator must act on this one.
         Err(error) if error.status == StatusCode::FORBIDDEN && cx.actor.is_provisioner() => Err(Error::new(
             error.status,
@@ -94,22 +96,23 @@ async fn handle(
     }
 }
 
+#[boxed_future]
 async fn route(cx: &Context, path: &[&str]) -> Result<Response, Error> {
     let Search { first, count, .. } = cx.search;
     let no_content = |()| StatusCode::NO_CONTENT.into_response();
     let body = match (cx.method.as_str(), path) {
         ("GET", ["Users"]) | ("POST", ["Users", ".search"]) => search::list(first, users::list(cx).await?),
-        ("POST", ["Users"]) => return Box::pin(users::create(cx)).await.map(|user| created(&user)),
+        ("POST", ["Users"]) => return users::create(cx).await.map(|user| created(&user)),
         ("GET", ["Users", id]) => users::get(cx, id).await?,
-        ("PUT" | "PATCH", ["Users", id]) => Box::pin(users::update(cx, id)).await?,
-        ("DELETE", ["Users", id]) => return Box::pin(users::delete(cx, id)).await.map(no_content),
+        ("PUT" | "PATCH", ["Users", id]) => users::update(cx, id).await?,
+        ("DELETE", ["Users", id]) => return users::delete(cx, id).await.map(no_content),
         ("GET", ["Groups"]) | ("POST", ["Groups", ".search"]) => {
             search::list(first, groups::list(cx, first, count).await?)
         }
-        ("POST", ["Groups"]) => return Box::pin(groups::create(cx)).await.map(|group| created(&group)),
+        ("POST", ["Groups"]) => return groups::create(cx).await.map(|group| created(&group)),
         ("GET", ["Groups", id]) => groups::get(cx, id).await?,
-        ("PUT" | "PATCH", ["Groups", id]) => Box::pin(groups::update(cx, id)).await?,
-        ("DELETE", ["Groups", id]) => return Box::pin(groups::delete(cx, id)).await.map(no_content),
+        ("PUT" | "PATCH", ["Groups", id]) => groups::update(cx, id).await?,
+        ("DELETE", ["Groups", id]) => return groups::delete(cx, id).await.map(no_content),
         ("POST", [".search"]) => search::all_types(cx).await?,
         ("GET", ["ServiceProviderConfig"]) => discovery::service_provider_config(cx)?,
         ("GET", ["ResourceTypes", id @ ..]) => discovery::select(discovery::resource_types(cx)?, id)?,

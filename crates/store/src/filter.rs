@@ -9,6 +9,7 @@ mod lookup;
 mod samples;
 mod selection;
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     GroupId, OrganizationId, RealmId, User,
     filter::{Filter, FilterPage, TextTest, UserCondition},
@@ -47,6 +48,7 @@ pub enum FilterScope {
 /// Returns a page of the matching users by username; `None` if there are more than [`MAX_CANDIDATES`] to test.
 ///
 /// The filter must have passed [`Filter::check`].
+#[boxed_future]
 pub async fn find_users(
     db: &Db,
     realm: &RealmId,

@@ -9,6 +9,7 @@
 
 use std::{fmt, io, time::Duration};
 
+use keyraft_macros::boxed_future;
 use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
 use tokio::{sync::Mutex, time::timeout};
 
@@ -78,21 +79,20 @@ impl KeycloakSnapshot {
     ///
     /// # Errors
     /// [`Error::Refused`] with a message that contains no secret.
-    pub fn open(settings: &DbSettings) -> BoxFuture<'_, Result<Self, Error>> {
-        Box::pin(async move {
-            let address = Address::parse(settings).map_err(refused)?;
-            let mut connected = connect(&address, 0).await;
-            for host in 1..address.hosts.len() {
-                if connected.is_err() {
-                    connected = connect(&address, host).await.or(connected);
-                }
+    #[boxed_future]
+    pub async fn open(settings: &DbSettings) -> Result<Self, Error> {
+        let address = Address::parse(settings).map_err(refused)?;
+        let mut connected = connect(&address, 0).await;
+        for host in 1..address.hosts.len() {
+            if connected.is_err() {
+                connected = connect(&address, host).await.or(connected);
             }
-            let connection = connected.map_err(|error| refused(format!("failed to connect: {error}")))?;
-            let mut snapshot = Self { connection: Mutex::new(connection), version: KeycloakRelease::OLDEST };
-            snapshot.version = server::version(&snapshot).await?;
-            schema::check(&snapshot).await?;
-            Ok(snapshot)
-        })
+        }
+        let connection = connected.map_err(|error| refused(format!("failed to connect: {error}")))?;
+        let mut snapshot = Self { connection: Mutex::new(connection), version: KeycloakRelease::OLDEST };
+        snapshot.version = server::version(&snapshot).await?;
+        schema::check(&snapshot).await?;
+        Ok(snapshot)
     }
 
     /// Returns the release of Keycloak that last migrated the schema.

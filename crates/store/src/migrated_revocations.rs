@@ -1,5 +1,6 @@
 //! Stores the revocations that a migration read from Keycloak. As there, they belong to no realm and only expire.
 
+use keyraft_macros::boxed_future;
 use keyraft_model::UnixMs;
 
 use crate::{Db, Error, Isolation, ReadSource, bulk, columns::col, source::args, sql::statements};
@@ -19,6 +20,7 @@ pub async fn insert_missing(db: &Db, revocations: &[(String, UnixMs)]) -> Result
 }
 
 /// Whether a revocation is stored.
+#[boxed_future]
 pub async fn contains(db: &Db, id: &str) -> Result<bool, Error> {
     Ok(db.row(FIND, args![id]).await?.is_some())
 }

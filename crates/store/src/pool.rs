@@ -12,6 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use keyraft_macros::boxed_future;
 use sqlx::{AssertSqlSafe, Postgres, pool::PoolConnection, postgres::PgPoolOptions};
 use tokio::{
     sync::OwnedSemaphorePermit,
@@ -100,8 +101,7 @@ impl Pool {
             let permit = endpoint.admit().await?;
             let mut acquired = endpoint.pool.acquire().await;
             if acquired.as_ref().is_err_and(may_need_new_credentials) {
-                // Boxed, because few callers get this far.
-                acquired = Box::pin(self.acquire_with_new_credentials(&endpoint)).await;
+                acquired = self.acquire_with_new_credentials(&endpoint).await;
             }
             let connection = acquired.inspect_err(|error| {
                 if !endpoint.profile.is_pooled && endpoint::rejects_marker(error) {
@@ -130,6 +130,7 @@ impl Pool {
     }
 
     /// Tries once more after a connection was refused, so that a rotation fails no request.
+    #[boxed_future]
     async fn acquire_with_new_credentials(
         &self,
         endpoint: &Endpoint,
@@ -163,8 +164,7 @@ impl Pool {
         let hangs = async {
             loop {
                 sleep(LATE).await;
-                // Boxed, because few statements get this far.
-                if sent.elapsed() >= MAX_STATEMENT || !Box::pin(self.is_alive(statement)).await {
+                if sent.elapsed() >= MAX_STATEMENT || !self.is_alive(statement).await {
                     break;
                 }
             }
@@ -193,6 +193,7 @@ impl Pool {
     /// Whether the tables of `statement` can be read over another connection.
     ///
     /// Under load there may be no connection, or none early enough. Then a recent response to any statement counts.
+    #[boxed_future]
     async fn is_alive(&self, statement: &str) -> bool {
         let began = Instant::now();
         let limit = self.hosts.liveness.allow(PROBE);
@@ -300,7 +301,7 @@ impl PooledConnection {
         self.last_statement = sql.text;
         let is_needed = self.endpoint.profile.is_pooled && !self.has_begun;
         if is_needed {
-            Box::pin(self.begin("BEGIN")).await?;
+            self.begin("BEGIN").await?;
         }
         Ok(is_needed)
     }
@@ -312,7 +313,7 @@ impl PooledConnection {
     ) -> Result<T, sqlx::Error> {
         let value = self.settle(result)?;
         if is_wrapped {
-            Box::pin(self.commit()).await?;
+            self.commit().await?;
         }
         Ok(value)
     }
@@ -364,6 +365,7 @@ impl PooledConnection {
     }
 
     /// Begins a transaction.
+    #[boxed_future]
     pub(crate) async fn begin(&mut self, begin: &'static str) -> Result<(), sqlx::Error> {
         self.has_begun = true;
         match self.endpoint.preamble.as_str() {
@@ -373,6 +375,7 @@ impl PooledConnection {
     }
 
     /// Commits. After an error the transaction is over too, or its connection is.
+    #[boxed_future]
     pub(crate) async fn commit(&mut self) -> Result<(), sqlx::Error> {
         self.end("COMMIT").await
     }

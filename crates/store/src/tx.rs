@@ -10,6 +10,7 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{ErasedArc, RealmId, UnixMs, UserId};
 use sqlx::{AssertSqlSafe, SqlSafeStr as _, Sqlite, Transaction};
 use tokio::sync::{MappedMutexGuard, Mutex, MutexGuard};
@@ -160,14 +161,13 @@ impl Tx {
     }
 
     /// Like [`Self::defer`], for a write with further properties.
-    pub(crate) fn defer_write(&self, write: Write) -> BoxFuture<'_, Result<WriteId, Error>> {
-        Box::pin(async move {
-            source::check(write.args())?;
-            if lock(&self.0.deferred).is_full() {
-                drop(self.flushed(COMMIT).await?);
-            }
-            Ok(lock(&self.0.deferred).push(write))
-        })
+    #[boxed_future]
+    pub(crate) async fn defer_write(&self, write: Write) -> Result<WriteId, Error> {
+        source::check(write.args())?;
+        if lock(&self.0.deferred).is_full() {
+            drop(self.flushed(COMMIT).await?);
+        }
+        Ok(lock(&self.0.deferred).push(write))
     }
 
     /// Runs the deferred writes. Only the commit may follow.

@@ -5,6 +5,7 @@
 
 use keyraft_core::{Core, Error, storage::disk_cache::DiskCacheKey};
 use keyraft_crypto::{Secret, password::Hasher, random};
+use keyraft_macros::boxed_future;
 use keyraft_management::recommended::{self, Recommendation};
 use keyraft_model::{
     Client, Conflict, EntityKind, RoleId, ScopeId, UnixMs, User, client_attribute, text::lower,
@@ -44,6 +45,7 @@ impl BootstrapAdmin {
 }
 
 /// Creates the `master` realm with the bootstrap administrator unless it exists. Returns whether it was created.
+#[boxed_future]
 pub async fn run(store: &Db, hasher: &Hasher, first: &BootstrapAdmin, now: UnixMs) -> Result<bool, Error> {
     if keyraft_store::realms::find_by_name(store, MASTER).await?.is_some() {
         return Ok(false);

@@ -30,6 +30,7 @@ use std::path::Path;
 use futures::{future::BoxFuture, stream::BoxStream};
 use keyraft_core::{Error, storage::migration};
 use keyraft_crypto::{password::Hasher, seal::DataKeys};
+use keyraft_macros::boxed_future;
 use keyraft_model::{Realm, UnixMs};
 use keyraft_realm::{admin_roles::MASTER, features::Features};
 use keyraft_store::{
@@ -120,18 +121,14 @@ pub fn open_export(path: &Path) -> Result<Vec<ImportSource>, Error> {
 /// # Errors
 /// [`Error::Invalid`] with the reason and remedy of a refusal; [`Error::Unavailable`] if a database fails or another run
 /// is writing. Realms whose writing has begun stay closed until a run finishes.
-pub fn run<'a>(
-    options: &'a MigrationOptions<'_>,
-    export: Vec<ImportSource>,
-) -> BoxFuture<'a, Result<Report, Error>> {
-    Box::pin(async move {
-        let sources = guards::select(export, options.realms, options.keycloak_db.is_none())?;
-        let outcome = migration::exclusively(options.db, Box::pin(with_snapshot(options, sources))).await;
-        let report = outcome.map_err(|error| Error::Unavailable(error.into()))??;
-        options.progress.begin("cluster", "opening the realms");
-        let is_open = migration::wait_until_open(options.db, migration::OPENING_TIMEOUT).await?;
-        Ok(Report { is_open, ..report })
-    })
+#[boxed_future]
+pub async fn run(options: &MigrationOptions<'_>, export: Vec<ImportSource>) -> Result<Report, Error> {
+    let sources = guards::select(export, options.realms, options.keycloak_db.is_none())?;
+    let outcome = migration::exclusively(options.db, Box::pin(with_snapshot(options, sources))).await;
+    let report = outcome.map_err(|error| Error::Unavailable(error.into()))??;
+    options.progress.begin("cluster", "opening the realms");
+    let is_open = migration::wait_until_open(options.db, migration::OPENING_TIMEOUT).await?;
+    Ok(Report { is_open, ..report })
 }
 
 async fn with_snapshot(options: &MigrationOptions<'_>, sources: Vec<ImportSource>) -> Result<Report, Error> {
@@ -153,14 +150,11 @@ async fn move_realms(
     let mut master = Vec::new();
     for source in sources {
         let group = if source.name() == Some(MASTER) { &mut master } else { &mut others };
-        group.push(Box::pin(Plan::check(options, snapshot, source)).await?);
+        group.push(Plan::check(options, snapshot, source).await?);
     }
 
     let MigrationOptions { db, hasher, first_admin, now, .. } = *options;
-    if master.is_empty()
-        && Box::pin(bootstrap::run(db, hasher, first_admin, now)).await?
-        && first_admin.is_empty()
-    {
+    if master.is_empty() && bootstrap::run(db, hasher, first_admin, now).await? && first_admin.is_empty() {
         report.notes.push("The new realm master has no administrator; see keyraft bootstrap-admin.".into());
     }
     let mut runs = Vec::new();
@@ -174,7 +168,7 @@ async fn move_realms(
             migration::wait_until_closed(db).await?;
         }
         for plan in group {
-            report.realms.push(Box::pin(plan.write(options)).await?);
+            report.realms.push(plan.write(options).await?);
         }
     }
     // Something may have started Keycloak again.

@@ -3,6 +3,7 @@
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{Error, Field, services::mail::MailError};
+use keyraft_macros::boxed_future;
 use keyraft_management::organizations::ProviderSettings;
 use keyraft_model::{Conflict, organization::self_service::SelfServiceFault};
 use keyraft_web::{Fields, Html, Messages, Notice, Tone, page::redirect};
@@ -26,9 +27,10 @@ impl From<Result<(), MailError>> for Done {
     }
 }
 
+#[boxed_future]
 pub(super) async fn submit(visitor: &Visitor<'_>, view: View, form: &Fields) -> Result<Response, Error> {
     let t = &visitor.t;
-    let (status, notice) = match Box::pin(perform(visitor, view, form)).await {
+    let (status, notice) = match perform(visitor, view, form).await {
         Ok(Done::Saved) => return Ok(visitor.redirect(view, Outcome::SAVED)),
         Ok(Done::Response(response)) => return Ok(response),
         // The form names something that has been removed or changed since.
@@ -70,6 +72,7 @@ fn explain<'a>(t: &'a Messages, field: &Field, rule: &str) -> Notice<'a> {
     }
 }
 
+#[boxed_future]
 async fn perform(visitor: &Visitor<'_>, view: View, form: &Fields) -> Result<Done, Error> {
     let customer = &visitor.customer;
     let Customer { organization, operations, .. } = customer;

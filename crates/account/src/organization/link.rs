@@ -5,6 +5,7 @@ use http::StatusCode;
 use keyraft_core::identity::actor::CustomerAccess;
 use keyraft_crypto::digest::sha256_base64url;
 use keyraft_gateway::Gateway;
+use keyraft_macros::boxed_future;
 use keyraft_model::PageError;
 use keyraft_web::{
     Cookie, CookieJar,
@@ -31,6 +32,7 @@ pub(super) const COOKIE: Cookie =
 const KEY_LENGTH: usize = 43;
 
 /// Returns the visitor, if the request has a set-up link's key for the organization that it names. The error is the response to send.
+#[boxed_future]
 pub(super) async fn holder<'a>(
     gateway: &Gateway,
     request: &'a PageRequest,

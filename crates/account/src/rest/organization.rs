@@ -2,6 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::{Error, services::mail::MailError};
+use keyraft_macros::boxed_future;
 use keyraft_management::organizations::{ProviderSettings, TxtRecord};
 use keyraft_model::{
     Conflict, Invitation, ScimToken, User,
@@ -101,6 +102,7 @@ fn mailed(sent: Result<(), MailError>) -> Result<Reply, ApiError> {
     sent.map(|()| Reply::NoContent).map_err(failed)
 }
 
+#[boxed_future]
 pub(super) async fn route(cx: &ApiContext, alias: &str, below: &[&str]) -> Result<Reply, ApiError> {
     // Prevents token replay: an application that an administrator signs in to must not gain their organization.
     // Nor may it exchange its token for one of a listed client, to which the administrator has never signed in.
@@ -116,12 +118,13 @@ pub(super) async fn route(cx: &ApiContext, alias: &str, below: &[&str]) -> Resul
 
     let customer = &cx.account.customer(cx.bearer.session.as_deref(), Some(alias)).await?;
     let reply = match cx.request.method.as_str() {
-        "GET" | "HEAD" => Box::pin(read(cx, customer, below)).await.map(Reply::UncachedJson),
-        method => Box::pin(write(cx, customer, method, below)).await,
+        "GET" | "HEAD" => read(cx, customer, below).await.map(Reply::UncachedJson),
+        method => write(cx, customer, method, below).await,
     };
     reply.map_err(explained)
 }
 
+#[boxed_future]
 async fn read(cx: &ApiContext, customer: &Customer, path: &[&str]) -> Result<Value, ApiError> {
     let Customer { realm, organization, operations, .. } = customer;
     let (first, max) = page(cx)?;
@@ -178,6 +181,7 @@ async fn read(cx: &ApiContext, customer: &Customer, path: &[&str]) -> Result<Val
     })
 }
 
+#[boxed_future]
 async fn write(cx: &ApiContext, customer: &Customer, method: &str, path: &[&str]) -> Result<Reply, ApiError> {
     let Customer { realm, organization, operations, .. } = customer;
     let id = &organization.id;

@@ -2,6 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::sharing::{ResourceSelection, ShareGrant, SharingError, UnlistedScopes, UserResource};
+use keyraft_macros::boxed_future;
 use keyraft_model::{User, authorization::Scope};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -38,6 +39,7 @@ impl From<SharingError> for ApiError {
 }
 
 /// Handles a request for `path` below `resources`.
+#[boxed_future]
 pub(super) async fn route(cx: &ApiContext, path: &[&str]) -> Result<Reply, ApiError> {
     if !cx.account.has_sharing() {
         let message = json!({ "errorMessage": "User-managed access not enabled" });

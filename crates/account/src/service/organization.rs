@@ -11,6 +11,7 @@ use keyraft_core::{
 };
 use keyraft_crypto::Secret;
 use keyraft_gateway::Gateway;
+use keyraft_macros::boxed_future;
 use keyraft_management::{
     CheckedOperations,
     organizations::{InvitationInput, Invitations, Members, TxtRecord},
@@ -69,6 +70,7 @@ impl Account {
     ///
     /// # Errors
     /// [`Error::Denied`], whether or not such an organization exists.
+    #[boxed_future]
     pub(crate) async fn customer(
         &self,
         session: Option<&UserSession>,
@@ -91,7 +93,7 @@ impl Customer {
         organization: &Organization,
         access: CustomerAccess<'_>,
     ) -> Result<Option<Self>, Error> {
-        let Some(actor) = Box::pin(gateway.customer(realm, organization, access)).await? else {
+        let Some(actor) = gateway.customer(realm, organization, access).await? else {
             return Ok(None);
         };
 

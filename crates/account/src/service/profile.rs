@@ -3,6 +3,7 @@
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{Error, account::own_email};
 use keyraft_login::second_factor;
+use keyraft_macros::boxed_future;
 use keyraft_model::{Conflict, EventType, Group, MultiAttributes, user_attribute};
 use keyraft_realm::{
     federation,
@@ -100,7 +101,7 @@ impl Account {
             faults.extend(
                 checked.iter().flat_map(|values| second_factor::rename_faults(&self.user.user, values)),
             );
-        } else if changes_address && Box::pin(self.address_needs_step_up(session)).await? {
+        } else if changes_address && self.address_needs_step_up(session).await? {
             faults.push(fault(user_attribute::EMAIL, "acrNotFulfilled"));
         }
         let conflict = match self.gateway.is_free(realm, wanted, Some(self.id())).await {
@@ -145,6 +146,7 @@ impl Account {
     }
 
     /// Whether the session is too weak to change the email address.
+    #[boxed_future]
     async fn address_needs_step_up(&self, session: Option<&UserSession>) -> Result<bool, Error> {
         let now = self.gateway.now().await?;
         self.gateway.needs_step_up(&self.realm, &self.user, session, EMAIL_FACTOR, now).await

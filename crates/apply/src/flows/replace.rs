@@ -10,6 +10,7 @@ use std::collections::{HashMap, HashSet};
 
 use anyhow::{Context as _, ensure};
 use http::{Method, StatusCode};
+use keyraft_macros::boxed_future;
 use serde_json::{Value, json};
 
 use super::{
@@ -86,6 +87,7 @@ pub(super) async fn stage(
 }
 
 /// Adds the steps of an empty flow, and records the IDs and aliases that they get.
+#[boxed_future]
 async fn add_steps(pass: &mut Pass<'_>, flow: &mut Flow) -> anyhow::Result<()> {
     let path = read::steps_path(&flow.alias);
     for step in &mut flow.steps {
@@ -97,7 +99,7 @@ async fn add_steps(pass: &mut Pass<'_>, flow: &mut Flow) -> anyhow::Result<()> {
                 "description": below.description.as_deref().unwrap_or_default(), "type": below.provider,
             });
             below.id = pass.write(Method::POST, &format!("{path}/flow"), &body).await?;
-            Box::pin(add_steps(pass, below)).await?;
+            add_steps(pass, below).await?;
         } else {
             let body = json!({ "provider": provider, "priority": priority });
             let id = pass.write(Method::POST, &format!("{path}/execution"), &body).await?;

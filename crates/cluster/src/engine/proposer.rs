@@ -9,6 +9,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::{TryStreamExt, future::BoxFuture};
+use keyraft_macros::boxed_future;
 use keyraft_model::UnixMs;
 use openraft::{ServerState, async_runtime::WatchReceiver, errors::RaftError, raft::WriteOption};
 use tokio::{
@@ -203,7 +204,7 @@ impl Proposer {
             Ok(response) => {
                 let outcome = Arc::unwrap_or_clone(response.data.0);
                 if entry.body.ends_access().is_ending(&outcome) {
-                    Box::pin(self.settle_written(response.log_id)).await;
+                    self.settle_written(response.log_id).await;
                 }
                 Attempt::Answered(Answer { outcome, entries: Some(response.log_id.index + 1) })
             }
@@ -213,6 +214,7 @@ impl Proposer {
     }
 
     /// Waits until an ending that this node wrote as leader is settled.
+    #[boxed_future]
     async fn settle_written(&self, ending: LogId) {
         if let Some(peers) = &self.peers {
             peers.leases.note_leadership(ending.leader_id.term);

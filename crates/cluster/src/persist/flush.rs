@@ -6,6 +6,7 @@ use std::{
 };
 
 use futures::future::try_join_all;
+use keyraft_macros::boxed_future;
 use tokio::{
     sync::watch,
     time::{sleep, timeout},
@@ -280,6 +281,7 @@ impl Writer {
     ///
     /// The log records that it has started writing before it does, so that a position row found later is always its
     /// own.
+    #[boxed_future]
     async fn begin(&self) -> Result<(), RoundError> {
         let epoch = self.view().epoch();
         let version = self.view().position();
@@ -292,7 +294,7 @@ impl Writer {
         if let Some(found) = found.filter(|found| found.epoch >= epoch) {
             tracing::warn!(epoch = found.epoch + 1, "rows of a lost log were found; a new epoch begins");
             self.propose(Command::NewEpoch { epoch: found.epoch + 1, over_rows: true }).await?;
-            return Box::pin(self.begin()).await;
+            return self.begin().await;
         }
         self.mark(&[], version).await?;
         let batch = RowBatch { position: version, ..RowBatch::default() };

@@ -4,6 +4,7 @@
 use std::{ops::ControlFlow, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
+use keyraft_macros::boxed_future;
 use keyraft_model::{ClientUuid, DurationMs, RealmId, UnixMs, UserId};
 use tokio::time::{sleep, timeout};
 
@@ -65,18 +66,17 @@ impl Loader {
     /// # Errors
     /// [`Error::Unavailable`] if the database does not respond, which never means "not found". [`Error::Busy`] if the
     /// state is at capacity. Otherwise as [`crate::Cluster::write`].
-    pub(crate) fn load<'a>(
-        &'a self,
-        sessions: &'a [(String, SessionKind)],
-        used: Option<&'a SessionUse>,
-    ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move {
-            for sessions in sessions.chunks(MAX_PER_LOAD) {
-                let loaded = self.load_few(sessions, used).await;
-                loaded.inspect_err(|_| count_loads("failed", sessions.len() as u64))?;
-            }
-            Ok(())
-        })
+    #[boxed_future]
+    pub(crate) async fn load(
+        &self,
+        sessions: &[(String, SessionKind)],
+        used: Option<&SessionUse>,
+    ) -> Result<(), Error> {
+        for sessions in sessions.chunks(MAX_PER_LOAD) {
+            let loaded = self.load_few(sessions, used).await;
+            loaded.inspect_err(|_| count_loads("failed", sessions.len() as u64))?;
+        }
+        Ok(())
     }
 
     async fn load_few(
@@ -152,6 +152,7 @@ impl Loader {
     ///
     /// # Errors
     /// As [`Loader::load`].
+    #[boxed_future]
     pub(crate) async fn sids_of_user(
         &self,
         realm: &RealmId,

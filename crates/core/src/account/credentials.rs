@@ -1,5 +1,6 @@
 //! Adds, lists, labels and deletes a user's credentials.
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{Credential, CredentialId, EntityKind, OperationType, UserId, credential_type};
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 use keyraft_store::credentials;
@@ -79,6 +80,7 @@ impl Core {
     }
 
     /// Lists a user's credentials, without their secrets and without the password history.
+    #[boxed_future]
     pub async fn list_credentials(
         &self,
         actor: &Actor,
@@ -101,6 +103,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::NotFound`]; [`Error::Denied`], also if the user has permissions that the caller lacks.
+    #[boxed_future]
     pub async fn delete_credential(
         &self,
         actor: &Actor,
@@ -158,6 +161,7 @@ impl Core {
     }
 
     /// Sets a credential's label. As in Keycloak, only its owner may set an empty one.
+    #[boxed_future]
     pub async fn label_credential(
         &self,
         actor: &Actor,

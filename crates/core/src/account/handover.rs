@@ -10,6 +10,7 @@
 //! takes no guard away. `identity/names/unproven.rs` has the other half of the rule, in which the account loses the address.
 
 use keyraft_crypto::{Secret, random};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     EntityKind, FederatedIdentity, HasSettings as _, User, UserId, action_id,
     credential_type::{PASSWORD, SECOND_FACTORS},
@@ -138,6 +139,7 @@ impl Core {
 
     /// Replaces the password that a directory keeps for the former holder with one that nobody knows. Returns whether
     /// there was one.
+    #[boxed_future]
     async fn void_directory_password(
         &self,
         realm: &RealmView,
@@ -170,7 +172,7 @@ impl Core {
         let owner = Actor::user(&realm.id, id);
         // First, so that no session attaches something new.
         self.end_all_sessions(&owner, realm, id).await?;
-        let had_directory_password = Box::pin(self.void_directory_password(realm, id, address)).await?;
+        let had_directory_password = self.void_directory_password(realm, id, address).await?;
 
         let removal = self.write(async |tx| {
             let found = users::find(&tx, &realm.id, id).await?;

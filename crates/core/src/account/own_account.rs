@@ -1,5 +1,6 @@
 //! Deletes an account at its owner's request.
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{EntityKind, UserId};
 use keyraft_realm::{authz, federation, required_actions::BuiltInAction};
 
@@ -46,6 +47,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Denied`], also after a first password, or if the address is verified or was changed for them; [`Error::NotFound`].
+    #[boxed_future]
     pub async fn withdraw_registration(
         &self,
         actor: &Actor,
@@ -61,7 +63,7 @@ impl Core {
     }
 
     async fn delete_as_owner(&self, actor: &Actor, realm: &RealmView, user: &UserId) -> Result<(), Error> {
-        Box::pin(self.delete_entry_as(actor, realm, user)).await?;
+        self.delete_entry_as(actor, realm, user).await?;
         self.remove_user(actor, &Audit::default(), realm, user, RemovalReason::Final).await
     }
 }

@@ -127,7 +127,7 @@ impl Core {
             self.is_free(realm, &validate(realm, &record.user, scopes, new)?, Some(user)).await?;
             let mut changed = record.user.clone();
             apply(realm, &mut changed, change, new)?;
-            Box::pin(self.update_own_entry(realm, &record.user, &changed)).await?;
+            self.update_own_entry(realm, &record.user, &changed).await?;
         }
         self.write(async |tx| {
             let found = users::find(&tx, realm_id, user).await?.ok_or(Error::NotFound(EntityKind::User))?;

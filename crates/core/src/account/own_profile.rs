@@ -1,5 +1,6 @@
 //! Applies a user's changes to their own profile, as stored when the transaction runs.
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{EntityKind, MultiAttributes, User, UserId, user_attribute::USERNAME};
 use keyraft_realm::{
     federation,
@@ -36,7 +37,7 @@ impl Core {
         if federation::has_providers(realm) {
             let record = self.user(realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
             if let Some(changed) = updated(&self.store, realm, &record.user, scopes, update).await? {
-                Box::pin(self.update_own_entry(realm, &record.user, &changed)).await?;
+                self.update_own_entry(realm, &record.user, &changed).await?;
             }
         }
         self.write(async |tx| {
@@ -50,6 +51,7 @@ impl Core {
     }
 
     /// Writes a user's own change to their directory. A refusal is reported at the changed attributes.
+    #[boxed_future]
     pub(crate) async fn update_own_entry(
         &self,
         realm: &RealmView,

@@ -16,6 +16,7 @@ mod wrong_codes;
 
 use std::net::{IpAddr, Ipv4Addr};
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{Event, EventError, EventType, UserId};
 
 use self::{counters::Counter, settings::Limit};
@@ -156,7 +157,7 @@ impl Core {
             counter.name.extend(["|", notice.credential.as_str()]);
             counters.push(counter);
         }
-        let Some(limit) = Box::pin(self.count_all(&counters)).await? else { return Ok(true) };
+        let Some(limit) = self.count_all(&counters).await? else { return Ok(true) };
         note_refusal(limit);
         Ok(false)
     }
@@ -168,7 +169,7 @@ impl Core {
     }
 
     async fn count_or_report(&self, request: Request<'_>, counters: &[Counter]) -> Result<bool, Error> {
-        let Some(limit) = Box::pin(self.count_all(counters)).await? else { return Ok(true) };
+        let Some(limit) = self.count_all(counters).await? else { return Ok(true) };
         self.report_refusal(request, limit);
         Ok(false)
     }
@@ -187,6 +188,7 @@ impl Core {
     }
 
     /// Returns the limit that is reached, if any.
+    #[boxed_future]
     async fn count_all(&self, counters: &[Counter]) -> Result<Option<Limit>, Error> {
         if counters.is_empty() {
             return Ok(None);

@@ -10,6 +10,7 @@
 
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_crypto::{digest, encoding, jose, keys::Algorithm, random};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Credential, DurationMs, HasSettings as _, Invitation, OrganizationId, Realm, UnixMs, User, UserId,
     action_id::UPDATE_PASSWORD, credential_type::PASSWORD, realm_attribute, user::UserInvitation,
@@ -265,6 +266,7 @@ impl ActionToken {
     ///
     /// # Errors
     /// As [`Core::sign_internal_token`].
+    #[boxed_future]
     pub async fn sign(&self, core: &Core, realm: &RealmView) -> Result<String, Error> {
         if self.pwv.is_some() || !self.ends_with_password() {
             return core.sign_internal_token(realm, self).await;

@@ -1,11 +1,13 @@
 //! Frees an address for its owner. `identity/names/unproven.rs` has the rule that says who must give it up.
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{Event, EventType, User, UserId};
 
 use crate::{Core, Error, RealmView, identity::names::unproven::ProvedAddress};
 
 impl Core {
     /// Takes an address from the users who only typed it. `owner` is the account that gets it, if that exists already.
+    #[boxed_future]
     pub async fn free_address(
         &self,
         realm: &RealmView,

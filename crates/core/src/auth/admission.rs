@@ -15,6 +15,7 @@ use keyraft_cluster::{
     command::{AttachClient, StartSession},
     session::{SessionKind, SessionNotes, UserSession},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{IdentityProvider, Realm, RealmId, UnixMs, UserId, realm_attribute, user::AgentAccess};
 
 use self::decision::Facts;
@@ -310,7 +311,7 @@ impl Core {
             path,
             AdmissionPath::AccessToken | AdmissionPath::Refresh | AdmissionPath::PasswordGrant
         );
-        if cannot_enrol && Box::pin(self.is_beyond_customers(realm, record)).await? {
+        if cannot_enrol && self.is_beyond_customers(realm, record).await? {
             return Ok(Some(reduced));
         }
         Ok(None)
@@ -320,6 +321,7 @@ impl Core {
     ///
     /// # Errors
     /// As [`Core::admit`].
+    #[boxed_future]
     pub async fn admit_audience(
         &self,
         realm: &RealmView,

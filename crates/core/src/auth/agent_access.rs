@@ -1,5 +1,6 @@
 //! The rules that API keys and delegations share: their limit, their end, and the record of their use.
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     DurationMs, RealmId, UnixMs, UserId,
     user::{AccessHolder, AgentAccess},
@@ -51,6 +52,7 @@ impl Core {
     /// Whether a key or a delegation is over: it has expired, a party or another source is gone, or a not-before time has passed it.
     ///
     /// One that has not ended may still be refused by admission.
+    #[boxed_future]
     pub async fn has_agent_access_ended(
         &self,
         realm: &RealmView,
@@ -75,8 +77,7 @@ impl Core {
             return Ok(true);
         }
 
-        let lost =
-            Box::pin(self.lost_source(realm, Some(&client), user, Presented::AgentAccess(access))).await?;
+        let lost = self.lost_source(realm, Some(&client), user, Presented::AgentAccess(access)).await?;
         Ok(lost.is_some_and(LostSource::is_final))
     }
 

@@ -2,6 +2,7 @@
 
 use keyraft_cluster::session::{SessionNotes, UserSession};
 use keyraft_crypto::{Secret, digest, random};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Attributes, Client, ClientScope, DurationMs, HasSettings as _, UnixMs, UserId,
     client_attribute::{API_KEYS_ENABLED, API_KEYS_MAX_DAYS},
@@ -119,6 +120,7 @@ impl Core {
     }
 
     /// Whether any client allows keys; `false` while the database is unavailable, so that other pages still work.
+    #[boxed_future]
     pub async fn has_api_key_clients(&self, realm: &RealmView) -> bool {
         self.api_key_clients(realm).await.is_ok_and(|found| !found.is_empty())
     }
@@ -127,6 +129,7 @@ impl Core {
     /// recent and the user's own.
     ///
     /// At the limit, keys that have ended make room.
+    #[boxed_future]
     pub async fn create_api_key(
         &self,
         realm: &RealmView,

@@ -14,6 +14,7 @@ use keyraft_cluster::{
     },
 };
 use keyraft_crypto::random;
+use keyraft_macros::boxed_future;
 use keyraft_model::{DurationMs, Realm, RealmId, UserId};
 use tokio::time::Instant;
 
@@ -124,10 +125,10 @@ impl SuccessfulAttempt {
         if self.reservation.is_none() && self.step.is_none() {
             return Ok(());
         }
-        // Boxed, because every login page calls this and few have anything to settle.
-        Box::pin(std::mem::take(self).write(sessions)).await
+        std::mem::take(self).write(sessions).await
     }
 
+    #[boxed_future]
     async fn write(self, sessions: &Sessions) -> Result<(), Error> {
         let taken = match self.take_step() {
             None => Ok(()),
@@ -258,6 +259,7 @@ pub async fn reserve(sessions: &Sessions, realm: &Realm, user: Option<&UserId>) 
 ///
 /// # Errors
 /// [`Error::Unavailable`]; the attempt then counts as failed automatically.
+#[boxed_future]
 pub async fn settle(
     sessions: &Sessions,
     reservation: Option<Reservation>,

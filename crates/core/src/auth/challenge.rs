@@ -9,6 +9,7 @@ use std::net::IpAddr;
 
 use keyraft_cluster::command::{AttemptOutcome, Command, CommandOutcome, OnceKey, OnceKind};
 use keyraft_crypto::{digest, encoding, seal::KeyPurpose};
+use keyraft_macros::boxed_future;
 use keyraft_model::{DurationMs, EventError, UnixMs, UserId, digits::plain_code};
 use keyraft_realm::flows::code_options::CodeOptions;
 use serde_json::json;
@@ -123,6 +124,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::RateLimited`] after too many failures from `ip`; [`Error::Busy`]; [`Error::Unavailable`].
+    #[boxed_future]
     pub async fn check_sent_code(
         &self,
         challenge: &LoginChallenge<'_>,
@@ -158,6 +160,7 @@ impl Core {
 
     /// Checks and consumes a code that verifies a new recipient. A wrong one is limited like any guess, but is no failed
     /// login.
+    #[boxed_future]
     pub async fn confirm_recipient(
         &self,
         challenge: &LoginChallenge<'_>,

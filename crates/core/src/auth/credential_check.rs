@@ -14,6 +14,7 @@ use keyraft_crypto::{
     seal::KeyPurpose,
 };
 use keyraft_federation::ldap::users::BindOutcome;
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Credential, DurationMs, Event, EventError, EventType, UnixMs, User, UserId, credential_type, digits,
     name_forms,
@@ -166,7 +167,7 @@ impl Core {
                     if let Some(reservation) = &mut reservation {
                         reservation.count_if_abandoned();
                     }
-                    Box::pin(self.check_federated_password(realm, user, &password)).await
+                    self.check_federated_password(realm, user, &password).await
                 }
                 _ => self.compare_decoy(realm, id, name, password, ip).await.map(|()| BindOutcome::Invalid),
             }
@@ -249,7 +250,7 @@ impl Core {
             Admission::Locked => return Ok(CredentialCheck::Locked),
         };
 
-        let result = match Box::pin(self.guess_otp(realm, user, otp)).await {
+        let result = match self.guess_otp(realm, user, otp).await {
             Ok(OtpGuess::Correct(right)) => {
                 return Ok(CredentialCheck::Valid(SuccessfulAttempt { reservation, ..right }));
             }
@@ -270,6 +271,7 @@ impl Core {
     }
 
     /// Compares an OTP within the user's limit on wrong ones.
+    #[boxed_future]
     async fn guess_otp(
         &self,
         realm: &RealmView,
@@ -461,10 +463,10 @@ impl Core {
             OtpKind::Hotp => {
                 // Store the counter before responding: an HOTP never expires, so a lost update would allow a replay.
                 let spent = self.consume_hotp(&realm.id, &user.user.id, &credential.id, &code, window);
-                let Some(count) = Box::pin(spent).await? else {
+                let Some(count) = spent.await? else {
                     let is_used =
                         self.is_just_used_hotp(&realm.id, &user.user.id, &credential.id, &code, window);
-                    return Ok(if Box::pin(is_used).await? { OtpGuess::Used } else { OtpGuess::Wrong });
+                    return Ok(if is_used.await? { OtpGuess::Used } else { OtpGuess::Wrong });
                 };
                 Some((once_key(realm, user, credential, count), HOTP_MARKER_LIFESPAN))
             }

@@ -193,13 +193,10 @@ impl Core {
             Ok(Records::Log) => Ok(None),
             Ok(Records::LogAndMigrated) => {
                 let id = revocation_id(&signed.keycloak_id());
-                Ok(Box::pin(migrated_revocations::contains(&self.store, &id))
-                    .await?
-                    .then_some(CutOffReason::Revoked))
+                Ok(migrated_revocations::contains(&self.store, &id).await?.then_some(CutOffReason::Revoked))
             }
             Ok(Records::LogAndPassword(link)) => {
-                Ok((!Box::pin(password_links::is_unused(self, realm, link)).await?)
-                    .then_some(CutOffReason::Imported))
+                Ok((!password_links::is_unused(self, realm, link).await?).then_some(CutOffReason::Imported))
             }
             Err(void) => Ok(Some(void)),
         }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_crypto::random;
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Attributes, Event, EventType, ScopeId, UnixMs,
     user::{AccessHolder, AgentAccess},
@@ -110,6 +111,7 @@ impl Core {
     ///
     /// `provider` is the alias of the identity provider that the user has signed in through. At the limit, the oldest
     /// delegation makes room.
+    #[boxed_future]
     pub async fn grant_delegation(
         &self,
         realm: &RealmView,

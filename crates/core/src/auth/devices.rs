@@ -4,6 +4,7 @@ use keyraft_cluster::command::{
     Command, CommandOutcome, DeviceDecision, HandleHash, OfflineGrant, PollOutcome, SessionStep, SignIn,
     StartDevice,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{ClientUuid, RealmId};
 
 use crate::{
@@ -47,6 +48,7 @@ impl Sessions {
     ///
     /// # Errors
     /// As [`Sessions::start`].
+    #[boxed_future]
     pub async fn approve_device(
         &self,
         user: &Admitted,

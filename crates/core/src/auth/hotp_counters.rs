@@ -4,6 +4,7 @@
 //! Advancing a counter is not published to the Raft log, so the counter in a cached credential may be stale.
 
 use keyraft_crypto::otp::{Otp, OtpKind};
+use keyraft_macros::boxed_future;
 use keyraft_model::{Credential, CredentialId, RealmId, UserId, credential_type};
 use keyraft_store::credentials;
 
@@ -29,6 +30,7 @@ impl Core {
 
     /// Advances a counter past an OTP and returns the counter value that matched, or `None` if the OTP is wrong or was
     /// used.
+    #[boxed_future]
     pub(crate) async fn consume_hotp(
         &self,
         realm: &RealmId,
@@ -56,6 +58,7 @@ impl Core {
     }
 
     /// Whether an OTP is one of those that a credential's counter has passed last, up to the size of its window.
+    #[boxed_future]
     pub(crate) async fn is_just_used_hotp(
         &self,
         realm: &RealmId,

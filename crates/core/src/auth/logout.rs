@@ -18,6 +18,7 @@ use keyraft_cluster::{
     command::{EndUser, FenceScope, NewNotification, NotificationTargets},
     session::{SessionKind, UserSession},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, ClientUuid, RealmId, UserId};
 
 use self::{channels::listens, names::Names};
@@ -82,6 +83,7 @@ impl Sessions {
 
 impl Core {
     /// Ends the online and offline sessions of a user, notifies their clients, and returns the sessions.
+    #[boxed_future]
     pub async fn end_all_sessions(
         &self,
         actor: &Actor,
@@ -106,6 +108,7 @@ impl Core {
     /// Ends those online sessions of a disabled user in which a client expects a back-channel logout.
     ///
     /// As in Keycloak, the others stay and work again if the user is enabled.
+    #[boxed_future]
     pub async fn log_out_disabled_user(
         &self,
         actor: &Actor,
@@ -130,6 +133,7 @@ impl Core {
     }
 
     /// Builds the logout notifications for the sessions of these clients, up to a limit.
+    #[boxed_future]
     pub async fn notifications_of_realm(
         &self,
         actor: &Actor,

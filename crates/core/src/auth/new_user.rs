@@ -6,6 +6,7 @@
 
 use keyraft_crypto::Secret;
 use keyraft_federation::identity::BrokeredIdentity;
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Conflict, Credential, EntityKind, IdentityProvider, Invitation, Membership, User,
     credential_type::PASSWORD, organization::event::OrganizationEventType, workflow::EventKind,
@@ -151,6 +152,7 @@ impl Core {
     /// # Errors
     /// [`Error::Conflict`] (`email`, `username`, `link`); [`Error::NotFound`] if the invitation no longer exists;
     /// [`Error::Denied`] if the user would have permissions that the administrator lacks.
+    #[boxed_future]
     pub async fn add_user(
         &self,
         realm: &RealmView,
@@ -167,7 +169,7 @@ impl Core {
         let mut new = NewUser::checked(actor, realm, record)?;
         let entry = match origin {
             UserOrigin::Directory => None,
-            _ => Box::pin(self.create_entry(realm, &mut new.0.user, password)).await?,
+            _ => self.create_entry(realm, &mut new.0.user, password).await?,
         };
         held.retain(|credential| credential.kind != PASSWORD || entry.is_none() || password.is_none());
         let user = &new.0.user;
@@ -183,7 +185,7 @@ impl Core {
             }
             other => other,
         };
-        Box::pin(self.finish_entry(realm, entry, written)).await?;
+        self.finish_entry(realm, entry, written).await?;
         match origin {
             UserOrigin::Directory => {}
             // The groups of a provider's mappers stay local.

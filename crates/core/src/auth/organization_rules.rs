@@ -1,6 +1,7 @@
 //! The sign-in rules of a user's organizations, which [`admission`](super::admission) enforces whatever the flow or grant.
 
 use keyraft_cluster::session::{SessionNotes, UserSession};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     DurationMs, Organization, UnixMs, User,
     organization::{self_service::SelfServicePart, settings::EMERGENCY_ACCESS},
@@ -140,6 +141,7 @@ pub(super) fn without_demanding_hosts(realm: &RealmView, record: &UserRecord) ->
 
 impl Core {
     /// Records the login that has started or continued a session, if the user's organization limits the age of such logins.
+    #[boxed_future]
     pub(crate) async fn note_provider_login(
         &self,
         realm: &RealmView,

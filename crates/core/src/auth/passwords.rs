@@ -5,6 +5,7 @@ use keyraft_crypto::{
     password::{HashParameters, PasswordHash},
     random,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Credential, RealmId, UnixMs, User, UserId,
     action_id::UPDATE_PASSWORD,
@@ -65,6 +66,7 @@ impl Core {
     }
 
     /// Checks a new password of an existing user against the realm's policy, including the history.
+    #[boxed_future]
     pub async fn meets_policy(
         &self,
         realm: &RealmView,
@@ -170,13 +172,14 @@ impl Core {
     ) -> Result<(), Error> {
         let audit = Audit::default();
         let new = NewPassword { password, temporary };
-        if Box::pin(self.set_directory_password(&audit, realm, user, &new, ProfileEditor::User)).await? {
+        if self.set_directory_password(&audit, realm, user, &new, ProfileEditor::User).await? {
             return Ok(());
         }
         self.set_password_audited(&audit, realm, user, new, ip).await
     }
 
     /// Like [`Self::set_password`], for an administrator and with an admin event.
+    #[boxed_future]
     pub async fn set_password_audited(
         &self,
         audit: &Audit,
@@ -185,7 +188,7 @@ impl Core {
         new: NewPassword,
         ip: &str,
     ) -> Result<(), Error> {
-        if Box::pin(self.set_directory_password(audit, realm, user, &new, ProfileEditor::Admin)).await? {
+        if self.set_directory_password(audit, realm, user, &new, ProfileEditor::Admin).await? {
             return Ok(());
         }
         let NewPassword { password, temporary } = new;

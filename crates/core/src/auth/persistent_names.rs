@@ -3,6 +3,7 @@
 use std::sync::{Mutex, PoisonError};
 
 use keyraft_crypto::random;
+use keyraft_macros::boxed_future;
 use keyraft_model::{EntityKind, User};
 use keyraft_realm::user_profile::reserved::ATTRIBUTE_PREFIX;
 
@@ -26,6 +27,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::NotFound`] if the user was deleted; [`Error::Unavailable`].
+    #[boxed_future]
     pub async fn persistent_name(
         &self,
         realm: &RealmView,

@@ -1,5 +1,6 @@
 //! Looks up the users and clients that authorization policies name.
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{ClientUuid, UserId, text};
 use keyraft_store::users;
 
@@ -11,6 +12,7 @@ use crate::{
 
 impl Core {
     /// Looks up the mentioned users and clients. Those that do not exist are left out.
+    #[boxed_future]
     pub async fn authorization_names(
         &self,
         realm: &RealmView,

@@ -5,6 +5,7 @@
 
 use keyraft_cluster::command::AttemptOutcome;
 use keyraft_crypto::{digest, encoding};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Credential, CredentialId, HasSettings as _, JsonObject, UnixMs, User, UserId,
     action_id::CONFIGURE_RECOVERY_CODES, credential_type::RECOVERY_CODES, digits::plain_code,
@@ -123,6 +124,7 @@ fn spend(credential: &Credential, typed: &str) -> Option<(Credential, usize)> {
 
 impl Core {
     /// Returns the state of a user's set; `None` if they have no unused code.
+    #[boxed_future]
     pub async fn remaining_recovery_codes(
         &self,
         realm: &RealmView,

@@ -180,8 +180,7 @@ impl Core {
             None => self.admit_registration(realm, ip).await?,
         }
         let record = UserRecord { user, ..UserRecord::default() };
-        Box::pin(self.add_user(realm, UserOrigin::Registration(invitation), record, held, given.as_ref()))
-            .await
+        self.add_user(realm, UserOrigin::Registration(invitation), record, held, given.as_ref()).await
     }
 }
 

@@ -3,7 +3,8 @@
 //! [`RemovalReason::delete`] runs in the caller's transaction, which may also delete an organization or change a client.
 //! [`Core::finish_removal`] follows its commit. `docs/reference/user-lifecycle.md` has the table of origins and effects.
 
-use futures::future::{BoxFuture, try_join_all};
+use futures::future::try_join_all;
+use keyraft_macros::boxed_future;
 use keyraft_model::{EntityKind, RealmId, UnixMs, User, UserId, user::RemovedUser};
 use keyraft_realm::federation;
 use keyraft_store::{ReadSource, Tx, Versioned, invitations, removed_users, users};
@@ -44,6 +45,7 @@ impl RemovalReason {
     }
 
     /// Like [`Self::delete`], for a user whom the transaction has read. It runs again if they have changed since.
+    #[boxed_future]
     pub async fn delete_unchanged(
         self,
         tx: &Tx,
@@ -92,25 +94,19 @@ impl Core {
     ///
     /// Release 0.2.0 kept a deleted user's offline sessions, and so does a crash before [`Self::finish_removal`].
     /// Only an id that has sessions costs a Raft command.
-    pub fn end_orphaned_sessions<'a>(
-        &'a self,
-        realm: &'a RealmView,
-        mut ids: Vec<UserId>,
-    ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move {
-            let view = self.sessions.view().await?;
-            if !view.may_be_stored_of_realm(&realm.id) {
-                ids.retain(|id| {
-                    BOTH_KINDS.iter().any(|kind| !view.sessions_of_user(&realm.id, id, *kind).is_empty())
-                });
-            }
-            for some in ids.chunks(CONCURRENT_LOOKUPS) {
-                let lookups: Vec<_> =
-                    some.iter().map(|id| self.end_sessions_if_orphaned(realm, id)).collect();
-                try_join_all(lookups).await?;
-            }
-            Ok(())
-        })
+    #[boxed_future]
+    pub async fn end_orphaned_sessions(&self, realm: &RealmView, mut ids: Vec<UserId>) -> Result<(), Error> {
+        let view = self.sessions.view().await?;
+        if !view.may_be_stored_of_realm(&realm.id) {
+            ids.retain(|id| {
+                BOTH_KINDS.iter().any(|kind| !view.sessions_of_user(&realm.id, id, *kind).is_empty())
+            });
+        }
+        for some in ids.chunks(CONCURRENT_LOOKUPS) {
+            let lookups: Vec<_> = some.iter().map(|id| self.end_sessions_if_orphaned(realm, id)).collect();
+            try_join_all(lookups).await?;
+        }
+        Ok(())
     }
 
     async fn end_sessions_if_orphaned(&self, realm: &RealmView, id: &UserId) -> Result<(), Error> {
@@ -132,24 +128,24 @@ impl Core {
     /// Ends all sessions of deleted users, notifies their clients, and removes the admin permissions on them.
     ///
     /// Otherwise these would apply to a later user with the same id. It is safe to repeat.
-    pub fn finish_removal<'a>(
-        &'a self,
-        actor: &'a Actor,
-        realm: &'a RealmView,
-        deleted: &'a [UserId],
-    ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move {
-            if deleted.is_empty() {
-                return Ok(());
-            }
-            for user in deleted {
-                self.end_all_sessions(actor, realm, user).await?;
-            }
-            self.remove_admin_permissions(realm, &DeletedEntities::of(EntityType::Users, deleted)).await
-        })
+    #[boxed_future]
+    pub async fn finish_removal(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        deleted: &[UserId],
+    ) -> Result<(), Error> {
+        if deleted.is_empty() {
+            return Ok(());
+        }
+        for user in deleted {
+            self.end_all_sessions(actor, realm, user).await?;
+        }
+        self.remove_admin_permissions(realm, &DeletedEntities::of(EntityType::Users, deleted)).await
     }
 
     /// Deletes the entry of a user whom the actor may delete, if the provider is `WRITABLE`.
+    #[boxed_future]
     pub async fn delete_entry_as(&self, actor: &Actor, realm: &RealmView, id: &UserId) -> Result<(), Error> {
         if federation::has_providers(realm)
             && let Some(record) = self.user(realm, id).await?

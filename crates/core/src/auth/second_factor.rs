@@ -5,6 +5,7 @@
 mod withheld;
 
 use keyraft_cluster::session::SessionNotes;
+use keyraft_macros::boxed_future;
 use keyraft_model::{Attributes, Client, Realm, client_attribute, credential_type, realm_attribute};
 use keyraft_realm::flows::providers::{self, CERTIFICATE, EMAIL_FACTOR};
 use keyraft_store::clients;
@@ -122,7 +123,7 @@ impl Core {
         {
             let requirement = SecondFactorRequirement::of(attributes);
             if requirement != SecondFactorRequirement::Nobody
-                && Box::pin(self.is_subject_to(realm, &requirement, user)).await?
+                && self.is_subject_to(realm, &requirement, user).await?
             {
                 return Ok(true);
             }
@@ -158,6 +159,7 @@ impl Core {
 
     /// Whether a requirement covers a user. One that names a missing role or group covers everybody, so that a typing
     /// error exempts nobody.
+    #[boxed_future]
     pub(crate) async fn is_subject_to(
         &self,
         realm: &RealmView,

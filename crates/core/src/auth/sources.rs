@@ -13,6 +13,7 @@ pub(super) mod membership;
 pub mod not_before;
 
 use keyraft_cluster::session::{SessionNotes, UserSession};
+use keyraft_macros::boxed_future;
 use keyraft_model::{ClientUuid, DurationMs, ListKey, UnixMs, user::AgentAccess};
 
 pub use self::impersonator::is_impersonated;
@@ -200,6 +201,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Unavailable`].
+    #[boxed_future]
     pub async fn lost_source(
         &self,
         realm: &RealmView,
@@ -219,7 +221,7 @@ impl Core {
             return Ok(Some(lost));
         }
         if let Some(impersonator) = sources.impersonator
-            && let Some(lost) = Box::pin(self.check_impersonator(realm, user, impersonator)).await?
+            && let Some(lost) = self.check_impersonator(realm, user, impersonator).await?
         {
             return Ok(Some(lost));
         }
@@ -229,8 +231,8 @@ impl Core {
         let of_customers: Vec<_> =
             sources.links().filter_map(|alias| customer::provider_named(realm, alias)).collect();
         for provider in of_customers {
-            let could_sign_in = links::may_sign_in(realm, provider)
-                && Box::pin(self.is_in_reach_of(realm, provider, user)).await?;
+            let could_sign_in =
+                links::may_sign_in(realm, provider) && self.is_in_reach_of(realm, provider, user).await?;
             if !could_sign_in {
                 return Ok(Some(LostSource::ProviderUnusable));
             }
@@ -256,7 +258,7 @@ impl Core {
         }
 
         let Some(user) = self.user(realm, &session.user).await? else { return Ok(false) };
-        Ok(Box::pin(self.lost_source(realm, None, &user, cookie)).await?.is_none())
+        Ok(self.lost_source(realm, None, &user, cookie).await?.is_none())
     }
 }
 

@@ -5,6 +5,7 @@
 //! way, such as an import or a node of an earlier release.
 
 use keyraft_crypto::{digest, random};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Credential, CredentialId, RealmId, UnixMs, User, UserId,
     credential_type::{PASSWORD_HISTORY, TRUSTED_DEVICE},
@@ -90,6 +91,7 @@ impl NewDevice {
 
 impl Core {
     /// Whether a browser with this secret is a trusted device of the user.
+    #[boxed_future]
     pub async fn is_trusted_device(
         &self,
         realm: &RealmView,
@@ -162,6 +164,7 @@ pub(crate) async fn revoke_all(tx: &Tx, realm: &RealmId, user: &UserId) -> Resul
 }
 
 /// Deletes a credential and returns whether it existed. A password or second factor takes all trusted devices with it.
+#[boxed_future]
 pub(crate) async fn delete_and_revoke(
     tx: &Tx,
     realm: &RealmId,

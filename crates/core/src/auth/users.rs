@@ -2,7 +2,7 @@
 
 use std::{net::IpAddr, sync::Arc};
 
-use futures::future::BoxFuture;
+use keyraft_macros::boxed_future;
 use keyraft_model::{Credential, CredentialSummary, RealmId, User, UserId, credential_type, user_attribute};
 use keyraft_realm::federation;
 use keyraft_store::{credentials, users};
@@ -14,13 +14,14 @@ impl Core {
     ///
     /// It never returns a service account: its roles belong to its client and must not be reachable by password or
     /// email. In a realm with user federation, the providers are asked too.
+    #[boxed_future]
     pub async fn find_user(&self, realm: &RealmView, name: &str) -> Result<Option<Arc<UserRecord>>, Error> {
         let named = self.find_stored_user(realm, name).await?;
         let is_local = named.as_ref().is_some_and(|named| federation::link(&named.user).is_none());
         if is_local || !federation::has_providers(realm) {
             return Ok(named);
         }
-        Box::pin(self.find_federated_user(realm, name, named)).await
+        self.find_federated_user(realm, name, named).await
     }
 
     /// As [`Core::find_user`], for a name that an unauthenticated caller at `ip` has entered.
@@ -35,7 +36,7 @@ impl Core {
         ip: IpAddr,
     ) -> Result<Option<Arc<UserRecord>>, Error> {
         if federation::has_stores(realm) {
-            Box::pin(self.begin_limited_login(realm, &ip.to_string(), None)).await?;
+            self.begin_limited_login(realm, &ip.to_string(), None).await?;
         }
         self.find_user(realm, name).await
     }
@@ -44,18 +45,17 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Unavailable`]. Unknown credentials are never an empty list, which would skip a second factor.
-    pub fn credential_summaries<'a>(
-        &'a self,
-        realm: &'a RealmId,
-        user: &'a UserId,
-    ) -> BoxFuture<'a, Result<Vec<CredentialSummary>, Error>> {
-        Box::pin(async move {
-            let mut held = self.credential_summaries_stored(realm, user).await?;
-            if !held.iter().any(|held| held.kind == credential_type::PASSWORD) {
-                held.splice(..0, self.federated_password(realm, user).await?.map(CredentialSummary::from));
-            }
-            Ok(held)
-        })
+    #[boxed_future]
+    pub async fn credential_summaries(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+    ) -> Result<Vec<CredentialSummary>, Error> {
+        let mut held = self.credential_summaries_stored(realm, user).await?;
+        if !held.iter().any(|held| held.kind == credential_type::PASSWORD) {
+            held.splice(..0, self.federated_password(realm, user).await?.map(CredentialSummary::from));
+        }
+        Ok(held)
     }
 
     /// Replaces a credential unless it has changed since it was read.

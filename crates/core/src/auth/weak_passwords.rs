@@ -4,6 +4,7 @@
 //! names a policy that it does not know.
 
 use keyraft_crypto::Secret;
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     HasSettings as _, User,
     realm_attribute::{PWNED_IF_AVAILABLE, PWNED_PASSWORDS, REFUSE_COMMON_PASSWORDS},
@@ -22,6 +23,7 @@ impl Core {
     ///
     /// # Errors
     /// The first violated rule.
+    #[boxed_future]
     pub async fn check_new_password(
         &self,
         realm: &RealmView,
@@ -38,7 +40,7 @@ impl Core {
         let Some(mode) = realm.attribute(PWNED_PASSWORDS.key).filter(|mode| !mode.is_empty()) else {
             return Ok(());
         };
-        match Box::pin(self.outbound.is_pwned(password)).await {
+        match self.outbound.is_pwned(password).await {
             Ok(false) => Ok(()),
             Ok(true) => Err(PasswordViolation::breached()),
             Err(error) if mode == PWNED_IF_AVAILABLE => {

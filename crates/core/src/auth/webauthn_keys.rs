@@ -4,6 +4,7 @@
 //! stored one is. A key without a counter, which most passkeys are, therefore signs in without the database.
 
 use keyraft_crypto::webauthn::StoredCredential;
+use keyraft_macros::boxed_future;
 use keyraft_model::{Credential, CredentialId, RealmId, UnixMs, UserId, credential_type};
 use keyraft_store::credentials;
 
@@ -48,6 +49,7 @@ pub(crate) fn has_counter(credential: &Credential) -> bool {
 
 impl Core {
     /// Returns a user's WebAuthn keys of both types.
+    #[boxed_future]
     pub async fn webauthn_keys(&self, realm: &RealmId, user: &UserId) -> Result<Vec<WebAuthnKey>, Error> {
         Ok(self.credentials(realm, user).await?.iter().filter_map(WebAuthnKey::of).collect())
     }

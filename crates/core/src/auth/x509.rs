@@ -175,7 +175,7 @@ impl Core {
             let trust = presented.trust_store();
             let revocation =
                 Revocation { core: self, realm: &realm.id, config, path: &path, trust, now_secs };
-            Box::pin(revocation.check()).await.map_err(X509Refusal::Invalid)?;
+            revocation.check().await.map_err(X509Refusal::Invalid)?;
         }
         identity::extract(config, presented, &path[0])
     }

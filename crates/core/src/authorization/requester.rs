@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use keyraft_authz::{RealmNames, Requester};
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, ClientUuid, JsonObject, MultiAttributes, RoleId, ScopeId, UnixMs};
 use keyraft_realm::{admin_roles::Principal, authz};
 use serde_json::Value;
@@ -36,6 +37,7 @@ impl Core {
     ///
     /// # Errors
     /// The database or the cluster is unavailable.
+    #[boxed_future]
     pub async fn requester_of_token(
         &self,
         realm: &RealmView,
@@ -74,6 +76,7 @@ impl Core {
     ///
     /// # Errors
     /// The database is unavailable.
+    #[boxed_future]
     pub async fn roles_of_token(
         &self,
         realm: &RealmView,

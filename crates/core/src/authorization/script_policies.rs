@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use keyraft_authz::{
     PolicySet, Requester,
     evaluation::{ScriptCall, ScriptDecision},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     AuthzScopeId, ClientUuid, JsonObject,
     script::{
@@ -35,46 +35,44 @@ pub struct PolicyRequest<'a> {
 
 impl Core {
     /// Runs scripts one after another, and records their results in `requester`.
-    pub fn run_script_policies<'a>(
-        &'a self,
-        request: PolicyRequest<'a>,
+    #[boxed_future]
+    pub async fn run_script_policies(
+        &self,
+        request: PolicyRequest<'_>,
         calls: Vec<ScriptCall>,
-        requester: &'a mut Requester,
-    ) -> BoxFuture<'a, ()> {
-        Box::pin(async move {
-            let PolicyRequest { realm, set, subject, claims } = request;
-            let snapshot = scripts::snapshot(realm, subject);
-            let identity = identity(requester, claims);
-            let began = Instant::now();
-            // A script that hit a limit would occupy a worker again for every other resource.
-            let mut stopped: Option<Failure> = None;
-            for call in calls {
-                let result = if let Some(failure) = stopped.as_ref().filter(|it| it.file == call.script.file)
-                {
-                    Err(failure.clone())
-                } else if began.elapsed() > TIME_LIMIT {
-                    Err(Failure::new(
-                        call.script,
-                        ScriptFailureCause::Timeout,
-                        "the scripts of this request took too long",
-                    ))
-                } else {
-                    let input = ScriptInput::Policy(Box::new(script::ScriptEvaluation {
-                        identity: identity.clone(),
-                        attributes: requester.context.clone(),
-                        permission: permission(set, &call),
-                    }));
-                    let output = self.run_script(realm, call.script, &snapshot, &input).await;
-                    output.and_then(|output| decision(call.script, output))
-                };
-                stopped = result
-                    .as_ref()
-                    .err()
-                    .filter(|failure| failure.cause != ScriptFailureCause::Exception)
-                    .cloned();
-                requester.scripts.insert(call, result);
-            }
-        })
+        requester: &mut Requester,
+    ) {
+        let PolicyRequest { realm, set, subject, claims } = request;
+        let snapshot = scripts::snapshot(realm, subject);
+        let identity = identity(requester, claims);
+        let began = Instant::now();
+        // A script that hit a limit would occupy a worker again for every other resource.
+        let mut stopped: Option<Failure> = None;
+        for call in calls {
+            let result = if let Some(failure) = stopped.as_ref().filter(|it| it.file == call.script.file) {
+                Err(failure.clone())
+            } else if began.elapsed() > TIME_LIMIT {
+                Err(Failure::new(
+                    call.script,
+                    ScriptFailureCause::Timeout,
+                    "the scripts of this request took too long",
+                ))
+            } else {
+                let input = ScriptInput::Policy(Box::new(script::ScriptEvaluation {
+                    identity: identity.clone(),
+                    attributes: requester.context.clone(),
+                    permission: permission(set, &call),
+                }));
+                let output = self.run_script(realm, call.script, &snapshot, &input).await;
+                output.and_then(|output| decision(call.script, output))
+            };
+            stopped = result
+                .as_ref()
+                .err()
+                .filter(|failure| failure.cause != ScriptFailureCause::Exception)
+                .cloned();
+            requester.scripts.insert(call, result);
+        }
     }
 
     /// Returns the scripts that the policies of a resource server can run. Those of admin permissions run none.
@@ -88,7 +86,7 @@ impl Core {
     ) -> Result<ScriptCatalog, Error> {
         let runs_none = realm.scripts.of(ScriptKind::Policy).next().is_none()
             || self.has_authorization_schema(realm, server)
-            || Box::pin(self.is_management(realm, server)).await?;
+            || self.is_management(realm, server).await?;
         Ok(if runs_none { ScriptCatalog::default() } else { realm.scripts })
     }
 }

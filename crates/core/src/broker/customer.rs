@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use keyraft_federation::identity::BrokeredIdentity;
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     IdentityProvider, ListKey, Organization, OrganizationId, PageError, RefusalReason, User,
     organization::self_service::TestLogin, text,
@@ -171,6 +172,7 @@ fn outside() -> Error {
 
 impl Core {
     /// Whether a provider may sign in a user. An administrator's provider may sign in anyone.
+    #[boxed_future]
     pub async fn is_in_reach_of(
         &self,
         realm: &RealmView,
@@ -198,6 +200,7 @@ impl Core {
 
     /// Links a [confined](confine) identity to the managed member who has its address, such as one that SCIM has created.
     /// The organization controls that account already, so no flow asks for proof. Returns the member.
+    #[boxed_future]
     pub async fn link_managed_member(
         &self,
         realm: &RealmView,
@@ -222,7 +225,7 @@ impl Core {
         {
             return Ok(None);
         }
-        match Box::pin(self.link_brokered_user(realm, provider, identity, &user.id, false)).await {
+        match self.link_brokered_user(realm, provider, identity, &user.id, false).await {
             Ok(_) => {}
             Err(Error::Conflict { .. } | Error::Invalid { .. }) => return Ok(None),
             Err(error) => return Err(error),

@@ -129,7 +129,7 @@ impl Core {
         identity: &BrokeredIdentity,
         session: &UserSession,
     ) -> Result<(), Error> {
-        Box::pin(self.note_provider_login(realm, &provider.alias, session)).await?;
+        self.note_provider_login(realm, &provider.alias, session).await?;
         self.index_session(provider, identity, session, true).await
     }
 

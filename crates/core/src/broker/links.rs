@@ -1,6 +1,7 @@
 //! The rules by which users link and unlink their own accounts at identity providers.
 
 use keyraft_federation::upstream::{default_display_name, signs_in};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     FederatedIdentity, HasSettings as _, IdentityProvider, ListKey, Organization, User, UserId,
     WebAuthnPolicyKind, credential_type, setting::broker_config,
@@ -172,6 +173,7 @@ impl Core {
     }
 
     /// Removes the caller's own link to a provider, with its stored tokens, and returns it.
+    #[boxed_future]
     pub async fn remove_own_link(
         &self,
         actor: &Actor,

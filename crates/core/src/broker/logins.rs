@@ -2,6 +2,7 @@
 //!
 //! The caller chooses the type, and an unguessable id that it never shows unsealed to another person.
 
+use keyraft_macros::boxed_future;
 use keyraft_model::UnixMs;
 use keyraft_store::broker_logins;
 use serde::{Serialize, de::DeserializeOwned};
@@ -55,6 +56,7 @@ impl Core {
     }
 
     /// Deletes a brokered login, and returns whether it existed.
+    #[boxed_future]
     pub async fn delete_broker_login(&self, realm: &RealmView, id: &str) -> Result<bool, Error> {
         Ok(broker_logins::delete(&self.store, &realm.id, id).await?)
     }

@@ -2,6 +2,7 @@
 
 pub mod joining;
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     IdentityProvider, Organization, User,
     organization::{event::OrganizationEventType, specificity},
@@ -89,6 +90,7 @@ fn redirects(organization: &Organization, provider: &IdentityProvider, email: &s
 
 impl Core {
     /// Records a login through a provider for the user's organizations that it belongs to. A failure stops no login.
+    #[boxed_future]
     pub async fn record_member_login(&self, realm: &RealmView, provider: &IdentityProvider, user: &User) {
         let own = user.organizations.iter().filter(|membership| provider.belongs_to(&membership.id));
         let audit = own.fold(Audit::default(), |audit, membership| {

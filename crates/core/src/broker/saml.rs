@@ -114,7 +114,7 @@ impl Core {
         url: &str,
         freshness: MetadataFreshness,
     ) -> Result<Vec<PeerCertificate>, FailedSamlCheck> {
-        let entities = Box::pin(self.saml_metadata(&realm.id, settings.0, url, freshness)).await;
+        let entities = self.saml_metadata(&realm.id, settings.0, url, freshness).await;
         let entities = entities
             .map_err(|error| SamlCheck::Connection.failed(format!("the metadata cannot be read: {error}")))?;
         let role = entity_of(&entities, settings).and_then(|entity| entity.identity_provider.as_ref());

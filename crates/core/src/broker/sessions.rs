@@ -12,6 +12,7 @@ use keyraft_federation::{
     identity::{BrokeredIdentity, Tokens},
     saml::is_saml,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{DurationMs, HasSettings as _, IdentityProvider, UnixMs, setting::broker_config};
 use keyraft_store::broker_sessions::{self, BrokerSessionKey, ProviderSession};
 
@@ -40,6 +41,7 @@ pub fn keeps_tokens_in_session(provider: &IdentityProvider) -> bool {
 
 impl Core {
     /// Records a brokered login once its session exists, and stores the tokens if the provider's `storeToken` says so.
+    #[boxed_future]
     pub async fn record_brokered_login(
         &self,
         realm: &RealmView,
@@ -56,7 +58,7 @@ impl Core {
         // Two copies of a rotating refresh token would invalidate each other.
         let keeps_tokens = is_wanted && provider.store_token != Some(true);
         self.index_session(provider, identity, session, keeps_tokens).await?;
-        Box::pin(self.note_provider_login(realm, &provider.alias, session)).await?;
+        self.note_provider_login(realm, &provider.alias, session).await?;
         self.store_broker_tokens(realm, provider, identity, &session.user).await
     }
 
@@ -96,6 +98,7 @@ impl Core {
     }
 
     /// Ends the sessions that came from a provider, which is being deleted. As in Keycloak, no client is notified.
+    #[boxed_future]
     pub async fn end_sessions_of_provider(&self, realm: &RealmView, alias: &str) -> Result<(), Error> {
         loop {
             let keys = &broker_sessions::of_provider(&self.store, &realm.id, alias).await?;

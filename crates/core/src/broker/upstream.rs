@@ -15,6 +15,7 @@ use keyraft_federation::{
         Upstream, UpstreamError, UrlOrigin,
     },
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{IdentityProvider, RealmId};
 use keyraft_realm::user_profile;
 use quick_cache::sync::Cache;
@@ -171,6 +172,7 @@ impl Core {
     }
 
     /// Redeems an authorization code, verifies the provider's answers, and applies the mappers that change an identity.
+    #[boxed_future]
     pub async fn redeem_upstream_code(
         &self,
         realm: &RealmView,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_federation::{identity::BrokeredIdentity, upstream::leaves_email_open};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Conflict, EntityKind, FederatedIdentity, GroupId, HasSettings as _, IdentityProvider, RoleId, User,
     UserId, setting::broker_config, text,
@@ -135,8 +136,7 @@ impl Core {
         let record =
             UserRecord { user, roles: grants.roles.add, groups: grants.groups.add, ..UserRecord::default() };
         let user =
-            Box::pin(self.add_user(realm, UserOrigin::Broker(provider, identity), record, Vec::new(), None))
-                .await?;
+            self.add_user(realm, UserOrigin::Broker(provider, identity), record, Vec::new(), None).await?;
         self.reload_user(realm, &user.id).await
     }
 
@@ -145,6 +145,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Conflict`] (`link`) if either account has another link; as [`Core::sync_brokered_user`].
+    #[boxed_future]
     pub async fn link_brokered_user(
         &self,
         realm: &RealmView,
@@ -235,7 +236,7 @@ impl Core {
         if user.email.as_deref().map(text::lower).as_ref() != Some(&proved.address) {
             return Ok(());
         }
-        Box::pin(self.free_address(realm, &proved, Some(&user.id))).await
+        self.free_address(realm, &proved, Some(&user.id)).await
     }
 
     async fn reload_user(&self, realm: &RealmView, id: &UserId) -> Result<Arc<UserRecord>, Error> {

@@ -103,7 +103,7 @@ impl Core {
         let is_complete = (link(&user.user).is_none() && !has_stores(realm))
             || (user.groups.iter().all(|id| realm.groups.find(id).is_some())
                 && user.roles.iter().all(|id| realm.roles.find(id).is_some()));
-        if is_complete { Ok(None) } else { Box::pin(self.realm_by_id(&realm.id)).await }
+        if is_complete { Ok(None) } else { self.realm_by_id(&realm.id).await }
     }
 
     /// Reads the memberships of users, in the order of `entries`, and creates the groups and roles that are missing.

@@ -6,6 +6,7 @@
 use std::{collections::HashMap, sync::Arc};
 
 use keyraft_federation::ldap::users::{ReadExtent, UserEntry};
+use keyraft_macros::boxed_future;
 use keyraft_model::{UnixMs, User, UserId};
 use keyraft_realm::federation::{self, EditMode, LDAP_ID};
 use keyraft_store::{
@@ -61,6 +62,7 @@ enum Outcome {
 
 impl Core {
     /// Returns the user of an entry, created or refreshed, unless another user has its name or address.
+    #[boxed_future]
     pub(super) async fn import_entry(
         &self,
         realm: &RealmView,
@@ -143,7 +145,7 @@ impl Core {
             let source = Source { provider, entry, memberships, read, keeps_names: false };
             let mut stored = known.get(&entry.id);
             if let Some(old) = stored.take_if(|stored| has_outlived_id(&stored.user, entry))
-                && Box::pin(self.retire_user_of_entry(realm, provider, &old.user)).await?
+                && self.retire_user_of_entry(realm, provider, &old.user).await?
             {
                 outcomes[place] = Outcome::Failed(report_kept_user(realm, entry, &old.user));
                 continue;
@@ -166,7 +168,7 @@ impl Core {
                     outcomes[one.place] = one.written();
                 }
             } else if let [one] = batch {
-                outcomes[one.place] = Box::pin(self.resolve_conflict(realm, one, now)).await?;
+                outcomes[one.place] = self.resolve_conflict(realm, one, now).await?;
             } else {
                 let (first, second) = batch.split_at(batch.len() / 2);
                 batches.extend([second, first]);
@@ -199,7 +201,7 @@ impl Core {
         if self.try_write(realm, &pending(source)).await? {
             return Ok(Outcome::Known(id.clone()));
         }
-        let reason = Box::pin(self.report_conflict(realm, source, Some(id))).await?;
+        let reason = self.report_conflict(realm, source, Some(id)).await?;
         if self.try_write(realm, &pending(Source { keeps_names: true, ..source })).await? {
             return Ok(Outcome::KeptNames(id.clone(), reason));
         }
@@ -207,6 +209,7 @@ impl Core {
     }
 
     /// Handles an entry whose names another user has. That user's own entry may have been renamed or deleted.
+    #[boxed_future]
     async fn resolve_conflict(
         &self,
         realm: &RealmView,
@@ -239,6 +242,7 @@ impl Core {
     }
 
     /// Logs and returns the reason why an entry cannot be written. `own` is its user, if it has one.
+    #[boxed_future]
     async fn report_conflict(
         &self,
         realm: &RealmView,
@@ -285,7 +289,7 @@ impl Core {
         match self.write(async |tx| write(&tx, realm, batch).await).await {
             Ok(disabled) => {
                 for id in &disabled {
-                    Box::pin(self.log_out_disabled_user(&Actor::system(), realm, id)).await?;
+                    self.log_out_disabled_user(&Actor::system(), realm, id).await?;
                 }
                 Ok(true)
             }

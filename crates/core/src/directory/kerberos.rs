@@ -11,6 +11,7 @@ use keyraft_crypto::Secret;
 use keyraft_federation::kerberos::{
     AcceptedToken, Kdc, KerberosError, KerberosPrincipal, KerberosService, MAX_SKEW, SpnegoToken,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Component, DurationMs, HasSettings as _, RealmId, User, setting::directory_config, text,
 };
@@ -166,6 +167,7 @@ impl Core {
     /// Finds the user of a typed name at a `kerberos` provider with password authentication.
     ///
     /// A user is imported only for a principal that the KDC knows, that may sign in and that has no instance.
+    #[boxed_future]
     pub(crate) async fn kerberos_user(
         &self,
         realm: &RealmView,

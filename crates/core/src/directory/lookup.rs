@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_federation::ldap::{LdapError, SearchFilter, users::UserEntry};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Component, HasSettings as _, RefusalReason, UserId,
     name_forms::is_same_name,
@@ -23,6 +24,7 @@ impl Core {
     ///
     /// As in Keycloak, a directory that fails is skipped. An error for unknown names alone would reveal which names are
     /// local users. A legacy user store that fails is an error nonetheless, because its users are all unknown at first.
+    #[boxed_future]
     pub async fn find_federated_user(
         &self,
         realm: &RealmView,
@@ -96,6 +98,7 @@ impl Core {
         Ok(None)
     }
 
+    #[boxed_future]
     async fn ask_provider(
         &self,
         realm: &RealmView,
@@ -119,6 +122,7 @@ impl Core {
     }
 
     /// Finds the user with the id `f:<provider>:<username>` in a directory whose users are not imported.
+    #[boxed_future]
     pub(super) async fn user_of_external_id(
         &self,
         realm: &RealmView,

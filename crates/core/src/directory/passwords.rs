@@ -7,6 +7,7 @@ use keyraft_federation::ldap::{
     LdapError,
     users::{BindOutcome, UserEntry},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Credential, HasSettings as _, RealmId, User, UserId,
     action_id::UPDATE_PASSWORD,
@@ -57,6 +58,7 @@ impl Core {
     }
 
     /// Has a user's provider check a password.
+    #[boxed_future]
     pub(crate) async fn check_federated_password(
         &self,
         realm: &RealmView,
@@ -85,6 +87,7 @@ impl Core {
 
     /// Sets the password of a `WRITABLE` provider's user, and deletes a stored one, which would take precedence. Returns
     /// `false` for any other user.
+    #[boxed_future]
     pub(crate) async fn set_directory_password(
         &self,
         audit: &Audit,

@@ -4,6 +4,7 @@
 //! lack whatever restricts the user only here, such as a block or a second factor. A user who has anything of that kind is
 //! therefore only refused. Any read can find an entry missing, so none of this depends on who reads.
 
+use keyraft_macros::boxed_future;
 use keyraft_model::User;
 use keyraft_realm::federation::{self, ENTRY_MISSING, LDAP_ID};
 use keyraft_store::users;
@@ -56,6 +57,7 @@ fn has_restricting_membership(realm: &RealmView, restricting: &RestrictingIds, r
 
 impl Core {
     /// Deletes a user whose entry is gone, or refuses them if that would lose a restriction. Returns whether they are kept.
+    #[boxed_future]
     pub(super) async fn retire_user_of_entry(
         &self,
         realm: &RealmView,
@@ -105,6 +107,6 @@ impl Core {
         self.change_user(realm, &user.id, |user| drop(user.extra.insert(ENTRY_MISSING.into(), true.into())))
             .await?;
         tracing::info!(realm = realm.name, user = %user.id, "refusing a user whose LDAP entry is not found");
-        Box::pin(self.log_out_disabled_user(&Actor::system(), realm, &user.id)).await
+        self.log_out_disabled_user(&Actor::system(), realm, &user.id).await
     }
 }

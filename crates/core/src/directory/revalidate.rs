@@ -6,6 +6,7 @@ use keyraft_federation::ldap::{
     LdapError,
     users::{ReadExtent, UserEntry},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     HasSettings as _, User, UserId, credential_type::PASSWORD, setting::directory_config,
     user_attribute::USERNAME,
@@ -45,16 +46,17 @@ impl Core {
     ) -> Result<Option<Arc<UserRecord>>, Error> {
         match self.user(realm, id).await? {
             Some(user) if federation::link(&user.user).is_some() => {
-                Box::pin(self.revalidate(realm, user, purpose)).await
+                self.revalidate(realm, user, purpose).await
             }
             None if purpose == ReadPurpose::Administration && id.split_external().is_some() => {
-                Box::pin(self.user_of_external_id(realm, id)).await
+                self.user_of_external_id(realm, id).await
             }
             found => Ok(found),
         }
     }
 
     /// Returns a user as the directory now describes them; `None` if they were removed with their entry.
+    #[boxed_future]
     pub(crate) async fn revalidate(
         &self,
         realm: &RealmView,
@@ -87,6 +89,7 @@ impl Core {
     }
 
     /// Asks the directory unless an earlier answer will do. Returns whether it has answered now.
+    #[boxed_future]
     pub(super) async fn check_entry(
         &self,
         realm: &RealmView,
@@ -150,7 +153,7 @@ impl Core {
             return self.handle_missing_entry(realm, provider, &record.user).await;
         };
         if has_outlived_id(&record.user, &entry) {
-            return Box::pin(self.retire_user_of_entry(realm, provider, &record.user)).await.map(drop);
+            return self.retire_user_of_entry(realm, provider, &record.user).await.map(drop);
         }
         let all = self.directory_memberships(realm, provider, std::slice::from_ref(&entry)).await?;
         let memberships = all.first().ok_or_else(|| Error::Internal("an entry has no memberships".into()))?;
@@ -175,7 +178,7 @@ impl Core {
             && provider.would_find(user)
         {
             if !provider.users.may_be_elsewhere(user).await? {
-                return Box::pin(self.retire_user_of_entry(realm, provider, user)).await.map(drop);
+                return self.retire_user_of_entry(realm, provider, user).await.map(drop);
             }
             tracing::warn!(realm = realm.name, user = %user.id, "kept a user whose LDAP entry may be behind a referral");
         }

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use keyraft_federation::ldap::{LdapError, SearchFilter, users::UserEntry};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Component, User,
     user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, USERNAME},
@@ -26,6 +27,7 @@ const FIELDS: [&str; 4] = [USERNAME, EMAIL, FIRST_NAME, LAST_NAME];
 
 impl Core {
     /// Lists a page of users. Directories are searched if the stored users do not fill it; one that fails is left out.
+    #[boxed_future]
     pub async fn list_with_directories(
         &self,
         realm: &RealmView,
@@ -75,6 +77,7 @@ impl Core {
     }
 
     /// Imports the matching entries that are not imported yet.
+    #[boxed_future]
     async fn import_matching(
         &self,
         realm: &RealmView,

@@ -8,6 +8,7 @@ mod run;
 pub(crate) mod schedule;
 mod state;
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     ComponentId, EntityKind, HasSettings as _, OperationType, ResourceType, setting::directory_config,
 };
@@ -48,6 +49,7 @@ impl Core {
     ///
     /// `manage-users` is enough for what a periodic sync does. A disabled provider requires `manage-realm`, and so does a
     /// sync to the directory, which would nest the directory's groups as the caller has arranged the local ones.
+    #[boxed_future]
     pub async fn start_directory_sync(
         &self,
         actor: &Actor,

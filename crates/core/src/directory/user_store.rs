@@ -9,9 +9,9 @@ mod copy;
 pub(crate) mod memberships;
 mod rest;
 
-use futures::future::BoxFuture;
 use keyraft_crypto::Secret;
 use keyraft_federation::ldap::users::BindOutcome;
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Component, Conflict, Credential, User, action_id::UPDATE_PASSWORD, credential_type::PASSWORD,
     setting::user_store_config as config, text::lower,
@@ -59,94 +59,90 @@ pub(super) fn defect(provider: &Component) -> Option<String> {
 
 impl Core {
     /// Has a user's store check a password, and stores a correct one in place of `stored`.
-    pub(crate) fn check_store_password<'a>(
-        &'a self,
-        realm: &'a RealmView,
-        user: &'a User,
-        stored: Option<&'a Credential>,
+    #[boxed_future]
+    pub(crate) async fn check_store_password(
+        &self,
+        realm: &RealmView,
+        user: &User,
+        stored: Option<&Credential>,
         password: Secret,
-        ip: &'a str,
-    ) -> BoxFuture<'a, Result<BindOutcome, Error>> {
-        Box::pin(async move {
-            let Some(store) = federation::store_of(realm, user, stored.is_some()) else {
-                return Ok(BindOutcome::Invalid);
-            };
-            if !Client::new(self, realm, &store).verify(user, &password, ip).await? {
-                return Ok(BindOutcome::Invalid);
+        ip: &str,
+    ) -> Result<BindOutcome, Error> {
+        let Some(store) = federation::store_of(realm, user, stored.is_some()) else {
+            return Ok(BindOutcome::Invalid);
+        };
+        if !Client::new(self, realm, &store).verify(user, &password, ip).await? {
+            return Ok(BindOutcome::Invalid);
+        }
+        let policy = &PasswordPolicy::of(realm.password_policy.as_deref());
+        let must_change = passwords::check_new(policy, user, &password).await.is_err()
+            && BuiltInAction::UpdatePassword.enabled_in(&realm.required_actions).is_some();
+        let now = self.now().await?;
+        let credential = &self.new_password(realm, password.clone(), now, ip).await?;
+        let realm_id = &realm.id;
+        let id = &user.id;
+        let written = self.write(async |tx| {
+            let Some(found) = users::find(&tx, realm_id, id).await? else { return Ok(Err(None)) };
+            let held = credentials::list(&tx, realm_id, id).await?;
+            let current = held.into_iter().map(|row| row.value).find(|held| held.kind == PASSWORD);
+            if current.as_ref() != stored {
+                return Ok(Err(current));
             }
-            let policy = &PasswordPolicy::of(realm.password_policy.as_deref());
-            let must_change = passwords::check_new(policy, user, &password).await.is_err()
-                && BuiltInAction::UpdatePassword.enabled_in(&realm.required_actions).is_some();
-            let now = self.now().await?;
-            let credential = &self.new_password(realm, password.clone(), now, ip).await?;
-            let realm_id = &realm.id;
-            let id = &user.id;
-            let written = self.write(async |tx| {
-                let Some(found) = users::find(&tx, realm_id, id).await? else { return Ok(Err(None)) };
-                let held = credentials::list(&tx, realm_id, id).await?;
-                let current = held.into_iter().map(|row| row.value).find(|held| held.kind == PASSWORD);
-                if current.as_ref() != stored {
-                    return Ok(Err(current));
-                }
-                passwords::replace(&tx, realm_id, id, credential, policy, now).await?;
-                let mut changed = found.value.clone();
-                let actions = &mut changed.required_actions;
-                if must_change && !actions.iter().any(|action| action == UPDATE_PASSWORD) {
-                    actions.push(UPDATE_PASSWORD.to_owned());
-                }
-                federation::leave_store(realm, &mut changed);
-                users::update(&tx, realm_id, &found, &changed, !realm.duplicate_emails_allowed).await?;
-                Ok::<_, keyraft_store::Error>(Ok(()))
-            });
-            match written.await? {
-                Ok(()) => {}
-                // Prevents undoing a concurrent reset: the password that another request has stored decides.
-                Err(Some(newer)) if self.compare(realm, user, &newer, password, ip).await? => {}
-                Err(_) => return Ok(BindOutcome::Invalid),
+            passwords::replace(&tx, realm_id, id, credential, policy, now).await?;
+            let mut changed = found.value.clone();
+            let actions = &mut changed.required_actions;
+            if must_change && !actions.iter().any(|action| action == UPDATE_PASSWORD) {
+                actions.push(UPDATE_PASSWORD.to_owned());
             }
-            Ok(if must_change { BindOutcome::MustChange } else { BindOutcome::Valid })
-        })
+            federation::leave_store(realm, &mut changed);
+            users::update(&tx, realm_id, &found, &changed, !realm.duplicate_emails_allowed).await?;
+            Ok::<_, keyraft_store::Error>(Ok(()))
+        });
+        match written.await? {
+            Ok(()) => {}
+            // Prevents undoing a concurrent reset: the password that another request has stored decides.
+            Err(Some(newer)) if self.compare(realm, user, &newer, password, ip).await? => {}
+            Err(_) => return Ok(BindOutcome::Invalid),
+        }
+        Ok(if must_change { BindOutcome::MustChange } else { BindOutcome::Valid })
     }
 
     /// Prevents name squatting: refuses a new username or email address that another account of a store has.
     ///
     /// The names of a deleted user are free, because their account cannot move here again.
-    pub(super) fn require_free_in_stores<'a>(
-        &'a self,
-        realm: &'a RealmView,
-        before: &'a User,
-        after: &'a User,
-    ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move {
-            // The store would no longer find the user, or would find another person.
-            if federation::store_of(realm, after, false).is_some()
-                && lower(&after.username) != before.username
-            {
-                return Err(invalid(
-                    "username",
-                    "The username cannot change while the user is linked to a legacy user store",
-                ));
+    #[boxed_future]
+    pub(super) async fn require_free_in_stores(
+        &self,
+        realm: &RealmView,
+        before: &User,
+        after: &User,
+    ) -> Result<(), Error> {
+        // The store would no longer find the user, or would find another person.
+        if federation::store_of(realm, after, false).is_some() && lower(&after.username) != before.username {
+            return Err(invalid(
+                "username",
+                "The username cannot change while the user is linked to a legacy user store",
+            ));
+        }
+        let mut stores = federation::enabled_providers(realm);
+        stores.retain(|provider| federation::is_store(provider));
+        let email = after.email.as_deref().filter(|_| !realm.duplicate_emails_allowed);
+        for (what, name, old) in [
+            (Conflict::Email, lower(email.unwrap_or_default()), before.email.as_deref()),
+            (Conflict::Username, lower(&after.username), Some(before.username.as_str())),
+        ] {
+            if name.is_empty() || Some(name.as_str()) == old {
+                continue;
             }
-            let mut stores = federation::enabled_providers(realm);
-            stores.retain(|provider| federation::is_store(provider));
-            let email = after.email.as_deref().filter(|_| !realm.duplicate_emails_allowed);
-            for (what, name, old) in [
-                (Conflict::Email, lower(email.unwrap_or_default()), before.email.as_deref()),
-                (Conflict::Username, lower(&after.username), Some(before.username.as_str())),
-            ] {
-                if name.is_empty() || Some(name.as_str()) == old {
-                    continue;
-                }
-                for store in &stores {
-                    let found = Client::new(self, realm, store).find(&name, true).await?;
-                    if let Some(account) = found.filter(|account| account.username() != before.username)
-                        && !was_removed(&self.store, &realm.id, &account.names()).await?
-                    {
-                        return Err(Error::Conflict { what, name });
-                    }
+            for store in &stores {
+                let found = Client::new(self, realm, store).find(&name, true).await?;
+                if let Some(account) = found.filter(|account| account.username() != before.username)
+                    && !was_removed(&self.store, &realm.id, &account.names()).await?
+                {
+                    return Err(Error::Conflict { what, name });
                 }
             }
-            Ok(())
-        })
+        }
+        Ok(())
     }
 }

@@ -4,9 +4,9 @@
 
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
 use keyraft_crypto::Secret;
 use keyraft_federation::ldap::{LdapError, users::UserEntry};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Conflict, EntityKind, HasSettings as _, User, UserId,
     setting::directory_config,
@@ -57,6 +57,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Conflict`] if a directory has the username or email address; [`Error::Password`]; [`Error::Invalid`].
+    #[boxed_future]
     pub(crate) async fn create_entry(
         &self,
         realm: &RealmView,
@@ -87,6 +88,7 @@ impl Core {
     }
 
     /// Passes on the result of storing a new user, and deletes their entry if they were not stored.
+    #[boxed_future]
     pub(crate) async fn finish_entry(
         &self,
         realm: &RealmView,
@@ -107,6 +109,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Invalid`] if the provider is read-only or the directory refuses; [`Error::Conflict`].
+    #[boxed_future]
     pub async fn update_entry(&self, realm: &RealmView, before: &User, after: &User) -> Result<(), Error> {
         self.require_free_in_directories(realm, before, after).await?;
         self.require_free_in_stores(realm, before, after).await?;
@@ -127,27 +130,26 @@ impl Core {
     }
 
     /// Writes the mapped fields that a step of a login changes, such as a mapped locale, to a `WRITABLE` directory.
-    pub(crate) fn update_mapped_fields<'a>(
-        &'a self,
-        realm: &'a RealmView,
-        id: &'a UserId,
-        change: &'a (dyn Fn(&mut User) + Sync),
-    ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move {
-            let record = self.user(realm, id).await?;
-            let is_writable = |user: &User| federation::edit_mode(realm, user) == Some(EditMode::Writable);
-            let Some(record) = record.filter(|record| is_writable(&record.user)) else { return Ok(()) };
-            let mut after = record.user.clone();
-            change(&mut after);
-            // A lockout or a logout is stored even while the directory is unavailable.
-            after.enabled = record.user.enabled;
-            after.required_actions.clone_from(&record.user.required_actions);
-            let provider = self.ldap_provider_of(realm, &after).ok().flatten();
-            if provider.is_some_and(|provider| provider.has_writable_changes(&record.user, &after)) {
-                self.write_entry(realm, &record.user, &after).await?;
-            }
-            Ok(())
-        })
+    #[boxed_future]
+    pub(crate) async fn update_mapped_fields(
+        &self,
+        realm: &RealmView,
+        id: &UserId,
+        change: &(dyn Fn(&mut User) + Sync),
+    ) -> Result<(), Error> {
+        let record = self.user(realm, id).await?;
+        let is_writable = |user: &User| federation::edit_mode(realm, user) == Some(EditMode::Writable);
+        let Some(record) = record.filter(|record| is_writable(&record.user)) else { return Ok(()) };
+        let mut after = record.user.clone();
+        change(&mut after);
+        // A lockout or a logout is stored even while the directory is unavailable.
+        after.enabled = record.user.enabled;
+        after.required_actions.clone_from(&record.user.required_actions);
+        let provider = self.ldap_provider_of(realm, &after).ok().flatten();
+        if provider.is_some_and(|provider| provider.has_writable_changes(&record.user, &after)) {
+            self.write_entry(realm, &record.user, &after).await?;
+        }
+        Ok(())
     }
 
     async fn write_entry(&self, realm: &RealmView, before: &User, after: &User) -> Result<(), Error> {

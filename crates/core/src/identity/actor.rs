@@ -27,6 +27,7 @@ mod target;
 
 use std::sync::Arc;
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{AuthDetails, ClientUuid, GroupId, OrganizationId, RealmId, RoleId, ScopeId, UserId};
 use keyraft_realm::{
     admin_roles::{
@@ -125,8 +126,8 @@ pub enum AdminResource<'a> {
 }
 
 impl Actor {
-    /// The server itself or its operator. It has every permission in every realm, and causes no admin events.
-    pub fn system() -> Self {
+    /// See [`Core::system_actor`].
+    pub(crate) fn system() -> Self {
         let held = [Privilege::Everything].into_iter().collect();
         Self {
             held,
@@ -339,7 +340,15 @@ impl Actor {
 }
 
 impl Core {
+    /// Returns the server itself as an actor. It has every permission in every realm, and causes no admin events.
+    ///
+    /// This is a method of `Core` so that an interface, which holds none, cannot pass every permission check with it.
+    pub fn system_actor(&self) -> Actor {
+        Actor::system()
+    }
+
     /// The actor for a user who administers `target`. A user of neither that realm nor `master` has no permissions.
+    #[boxed_future]
     pub async fn administrator(&self, principal: &Principal, target: &RealmView) -> Result<Actor, Error> {
         let mut actor = self.without_triggers(principal, target).await?;
         if !actor.acts_in(target) {
@@ -351,7 +360,7 @@ impl Core {
                 Actor::new(actor.kind.clone(), target.id.clone())
             } else {
                 let later = Principal { user: Arc::new(user.at(last)), ..principal.clone() };
-                Box::pin(self.without_triggers(&later, target)).await?
+                self.without_triggers(&later, target).await?
             };
             actor.lasting = Some(Arc::new(lasting));
         }
@@ -359,6 +368,7 @@ impl Core {
     }
 
     /// The actor with a user's roles and fine-grained permissions.
+    #[boxed_future]
     async fn without_triggers(&self, principal: &Principal, target: &RealmView) -> Result<Actor, Error> {
         let kind = Kind::Administrator(AuthDetails {
             realm_id: principal.realm.id.clone(),
@@ -372,7 +382,7 @@ impl Core {
         }
         let held = self.privileges(principal).await?.in_realm(id);
         let admin_roles = Arc::clone(&self.management(target).await?.admin_roles);
-        let delegation = match Box::pin(self.delegation(principal, target)).await {
+        let delegation = match self.delegation(principal, target).await {
             // A holder of every role needs no grant and may rewrite the policies, so they keep their access.
             Err(error) if held.roles(id).is_complete() => {
                 tracing::warn!(realm = target.name, %error, "failed to load the admin permissions; only roles apply");
@@ -403,7 +413,7 @@ impl Core {
         if !actor.is_provisioner() && (actor.has(permission) || !actor.has_grants()) {
             return actor.require(realm, permission, AdminResource::User(user));
         }
-        let record = Box::pin(self.user(realm, user)).await?;
+        let record = self.user(realm, user).await?;
         actor.require(
             realm,
             permission,

@@ -25,6 +25,7 @@ use keyraft_authz::{
     PolicySet, Requester,
     evaluation::{self, EvaluationContext},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Client, ClientUuid, PolicyId, Realm, Role, UnixMs,
     authorization::{Logic, Policy},
@@ -183,6 +184,7 @@ impl Core {
     }
 
     /// Returns an administrator's grants in `target`; `None` if no fine-grained permission can apply there.
+    #[boxed_future]
     pub(crate) async fn grants(
         &self,
         principal: &Principal,

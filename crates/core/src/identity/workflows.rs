@@ -9,6 +9,7 @@ mod flaws;
 pub(super) mod losses;
 mod resolved;
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     ComponentId,
     workflow::{EventKind, Expression, ExpressionCall, NameKind, ResourceKind, StepKind, WorkflowStep},
@@ -203,6 +204,7 @@ pub type PrivilegedSteps = std::collections::HashMap<ComponentId, StepGuardState
 
 impl Core {
     /// Returns the footprints of the workflows that change users.
+    #[boxed_future]
     pub(super) async fn workflow_footprints(&self, realm: &RealmView) -> Result<Vec<Footprint>, Error> {
         let mut all = Vec::new();
         for workflow in realm.workflows.iter() {
@@ -215,6 +217,7 @@ impl Core {
     }
 
     /// Whether a change of a user helps to start a guarded workflow that gives admin access.
+    #[boxed_future]
     pub(crate) async fn furthers_promotion(
         &self,
         realm: &RealmView,
@@ -233,6 +236,7 @@ impl Core {
     }
 
     /// Finds the steps that lead to any admin role or fine-grained permission.
+    #[boxed_future]
     pub async fn privileged_workflow_steps(&self, realm: &RealmView) -> Result<PrivilegedSteps, Error> {
         let all = self.workflow_footprints(realm).await?;
         let mut steps = self.steps_to_admin_access(realm, &all).await?;

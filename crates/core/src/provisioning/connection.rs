@@ -2,6 +2,7 @@
 
 use http::{HeaderValue, header};
 use keyraft_crypto::Secret;
+use keyraft_macros::boxed_future;
 use keyraft_model::secrets::MASKED;
 use keyraft_realm::provisioning::Settings;
 
@@ -47,6 +48,7 @@ impl From<String> for NoCredential {
 
 impl ProvisioningConnection<'_> {
     /// Sends one request. Without an answer, the outcome has the reason.
+    #[boxed_future]
     pub(super) async fn send(
         self,
         subject: &ProvisioningSubject,

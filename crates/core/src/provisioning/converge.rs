@@ -6,6 +6,7 @@
 use std::time::Instant;
 
 use futures::future::join_all;
+use keyraft_macros::boxed_future;
 use keyraft_model::{DurationMs, GroupId, UnixMs, UserId};
 use keyraft_realm::provisioning::UserUpdate;
 use keyraft_store::{
@@ -99,8 +100,8 @@ async fn handle(shared: &Shared<'_>, message: &WebhookMessage) -> Handled {
     let now = shared.now;
     let mut sender = Sender { shared, scope: &shared.scope, requests: Vec::new(), last: None };
     let result = match &subject {
-        ProvisioningSubject::User(id) => Box::pin(sender.user(id)).await,
-        ProvisioningSubject::Group(id) => Box::pin(sender.group(id)).await,
+        ProvisioningSubject::User(id) => sender.user(id).await,
+        ProvisioningSubject::Group(id) => sender.group(id).await,
     };
     let mut outcome = match (result, sender.last) {
         (Ok(()), None) => return Handled::Unneeded,
@@ -141,6 +142,7 @@ struct Sender<'a> {
 }
 
 impl Sender<'_> {
+    #[boxed_future]
     async fn user(&mut self, id: &UserId) -> Result<(), Stop> {
         let record = self.shared.users.iter().find(|record| record.user.id == *id);
         let mut user = self.load(ProvisioningSubject::User(id.clone())).await?;
@@ -156,7 +158,7 @@ impl Sender<'_> {
             self.scope.groups_to_leave(&user.link, staying).into_iter().map(|id| (id, false)).collect();
         groups.extend(member.into_iter().flat_map(|it| &it.groups).map(|id| (id.clone(), true)));
         for (group, is_member) in groups {
-            let next = Box::pin(self.set_membership(&mut user, &group, is_member)).await;
+            let next = self.set_membership(&mut user, &group, is_member).await;
             if !may_continue(&next) {
                 return next;
             }
@@ -169,6 +171,7 @@ impl Sender<'_> {
         Ok(())
     }
 
+    #[boxed_future]
     async fn group(&mut self, id: &GroupId) -> Result<(), Stop> {
         let _groups = self.shared.groups.lock().await;
         let mut group = self.load(ProvisioningSubject::Group(id.clone())).await?;
@@ -176,6 +179,7 @@ impl Sender<'_> {
         self.apply(&mut group, &wanted).await
     }
 
+    #[boxed_future]
     async fn set_membership(&mut self, user: &mut Entry, id: &GroupId, is_member: bool) -> Result<(), Stop> {
         let wanted = self.scope.wanted_group(id).await?;
         if is_member && !matches!(wanted, Wanted::Present(_)) {
@@ -214,13 +218,13 @@ impl Sender<'_> {
     async fn apply(&mut self, entry: &mut Entry, wanted: &Wanted) -> Result<(), Stop> {
         match wanted {
             Wanted::Present(document) if entry.link.digest != document.digest() => {
-                Box::pin(self.put(entry, document)).await
+                self.put(entry, document).await
             }
             Wanted::Inactive | Wanted::Excluded if entry.link.active => {
                 if matches!(wanted, Wanted::Excluded) && !self.may_remove().await? {
                     return Err(Stop::Held);
                 }
-                Box::pin(self.remove(entry)).await
+                self.remove(entry).await
             }
             _ => Ok(()),
         }
@@ -233,6 +237,7 @@ impl Sender<'_> {
             && *self.shared.rules.get_or_try_init(|| self.scope.rules()).await? == state.rules)
     }
 
+    #[boxed_future]
     async fn put(&mut self, entry: &mut Entry, document: &ProvisioningDocument) -> Result<(), Stop> {
         self.recover(entry).await?;
         if entry.link.remote_id.is_empty() || !self.update(entry, document).await? {
@@ -326,6 +331,7 @@ impl Sender<'_> {
         Ok(exists)
     }
 
+    #[boxed_future]
     async fn remove(&mut self, entry: &mut Entry) -> Result<(), Stop> {
         self.recover(entry).await?;
         let id = entry.link.remote_id.clone();
@@ -415,7 +421,7 @@ impl Sender<'_> {
                 self.requests.push(summary(entry, call));
             }
             let connection = ProvisioningConnection { core, realm, settings };
-            let (mut outcome, answer) = Box::pin(connection.send(&entry.subject, call)).await?;
+            let (mut outcome, answer) = connection.send(&entry.subject, call).await?;
             outcome.report(turn);
             if let Some(answer) = answer {
                 self.last = Some(outcome);

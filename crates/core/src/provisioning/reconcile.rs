@@ -8,6 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{ComponentId, DurationMs, UnixMs};
 use keyraft_realm::provisioning::ProvisioningTarget;
 use keyraft_store::{
@@ -71,12 +72,13 @@ async fn run(core: Core, feature: Arc<UnusedFeature>) -> Result<(), Error> {
     let mut outcome = Ok(());
     for queue in feature.unless_unused(&core, provisioning::targets(&core.store)).await? {
         // A target that fails in every round must not block the targets after it.
-        let result = Box::pin(take_turn(&core, &queue)).await;
+        let result = take_turn(&core, &queue).await;
         outcome = outcome.and(result);
     }
     outcome
 }
 
+#[boxed_future]
 async fn take_turn(core: &Core, queue: &WebhookQueue) -> Result<(), Error> {
     let start = Instant::now();
     while core.job_lease.is_held() && start.elapsed() < TURN {

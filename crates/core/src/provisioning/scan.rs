@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{GroupId, User, UserId};
 use keyraft_store::provisioning::{self, ProvisioningLink, ProvisioningSubject, ReconciliationPhase};
 use serde::Serialize;
@@ -129,13 +130,14 @@ impl ProvisioningScope<'_> {
 
     pub(super) async fn page(&self, phase: ReconciliationPhase, after: &str) -> Result<Page, Error> {
         match phase {
-            ReconciliationPhase::Count | ReconciliationPhase::Links => Box::pin(self.linked(after)).await,
-            ReconciliationPhase::Groups if self.settings.groups => Box::pin(self.new_groups(after)).await,
-            ReconciliationPhase::Users => Box::pin(self.new_users(after)).await,
+            ReconciliationPhase::Count | ReconciliationPhase::Links => self.linked(after).await,
+            ReconciliationPhase::Groups if self.settings.groups => self.new_groups(after).await,
+            ReconciliationPhase::Users => self.new_users(after).await,
             ReconciliationPhase::Groups | ReconciliationPhase::Idle => Ok(Page::default()),
         }
     }
 
+    #[boxed_future]
     async fn linked(&self, after: &str) -> Result<Page, Error> {
         let links = provisioning::links_after(&self.core.store, &self.queue, after, PAGE.into()).await?;
         let last = links.last().map(|(subject, _)| subject.key());
@@ -187,6 +189,7 @@ impl ProvisioningScope<'_> {
         Ok(!self.groups_to_leave(link, member).is_empty())
     }
 
+    #[boxed_future]
     async fn new_groups(&self, after: &str) -> Result<Page, Error> {
         let mut ids: Vec<_> =
             self.realm.groups.iter().map(|group| &group.id).filter(|id| id.as_str() > after).collect();
@@ -204,6 +207,7 @@ impl ProvisioningScope<'_> {
         Ok((found, last))
     }
 
+    #[boxed_future]
     async fn new_users(&self, after: &str) -> Result<Page, Error> {
         let (users, last) = self.unlinked_users(after).await?;
         let difference = |(user, document): (User, ProvisioningDocument)| Difference {

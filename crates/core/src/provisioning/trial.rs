@@ -1,5 +1,6 @@
 //! Finds out whether an application would take its users, without changing anything in it.
 
+use keyraft_macros::boxed_future;
 use keyraft_model::User;
 use keyraft_store::webhook_messages::DeliveryAttempt;
 use serde_json::Value;
@@ -17,6 +18,7 @@ impl ProvisioningScope<'_> {
     /// Searches the application for a random name, and compares what it requires with what it would get.
     ///
     /// Returns the last search, or an attempt with the reason why the application would refuse a creation.
+    #[boxed_future]
     pub async fn test(&self) -> Result<DeliveryAttempt, Error> {
         let connection =
             ProvisioningConnection { core: self.core, realm: self.realm, settings: self.settings };

@@ -1,5 +1,6 @@
 //! Rewrites references in the transaction of a rename or move, and guards the taking of a referenced name.
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{EntityKind, Group, RealmId};
 use keyraft_realm::{admin_roles::Permission, group_index::GroupIndex, representation::merge::invalid};
 use keyraft_store::{Tx, client_scopes, clients, components, flows, groups, realms, roles};
@@ -31,6 +32,7 @@ impl Rename<'_> {
     /// # Errors
     /// [`Error::Denied`] if a new name is referenced already, and the actor may not decide what it stands for;
     /// [`Error::Invalid`] if a reference cannot express the new name.
+    #[boxed_future]
     pub async fn follow(&self, tx: &Tx, realm: &RealmView) -> Result<(), Error> {
         let may_take_any = self.may_grant
             && self.actor.has(Permission::ManageRealm)
@@ -39,7 +41,7 @@ impl Rename<'_> {
         if self.from == self.to || (self.from.all.is_empty() && may_take_any) {
             return Ok(());
         }
-        Box::pin(self.follow_in_stores(tx, realm)).await?;
+        self.follow_in_stores(tx, realm).await?;
         let realm_id = &realm.id;
         let written = &mut Vec::new();
         let found = realms::find(tx, realm_id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;

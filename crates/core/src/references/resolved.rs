@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, authorization::Rule};
 use keyraft_store::Tx;
 
@@ -13,6 +14,7 @@ use crate::{
 };
 
 /// Returns the ids behind each listed role and group, policy and owned resource of a client. The keys are descriptions.
+#[boxed_future]
 pub async fn resolved_names(
     tx: &Tx,
     realm: &RealmView,

@@ -3,6 +3,7 @@
 //! A store names roles without their client and groups without their ancestors, and creates those that it does not find. After
 //! a rename, or beside a new namesake, its users would otherwise get another role or group, which no rule covers.
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{Component, setting::user_store_config as config, text::lower};
 use keyraft_realm::{admin_roles::Permission, federation, representation::merge::invalid};
 use keyraft_store::{Tx, components};
@@ -77,6 +78,7 @@ impl StoreName {
 
 impl Rename<'_> {
     /// Checks the change against each store, and updates the store's settings.
+    #[boxed_future]
     pub(super) async fn follow_in_stores(&self, tx: &Tx, realm: &RealmView) -> Result<(), Error> {
         if self.to.in_stores.is_empty() || !realm.components.iter().any(federation::is_store) {
             return Ok(());

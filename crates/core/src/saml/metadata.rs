@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use keyraft_cluster::Cluster;
 use keyraft_federation::document_cache::{CopyVerdict, DocumentAges, DocumentCache, DocumentLookup, PAUSE};
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, DurationMs, IdentityProvider, RealmId, UnixMs};
 use keyraft_wire::saml::metadata::{self, EntityDescriptor};
 
@@ -87,6 +88,7 @@ impl Core {
     ///
     /// # Errors
     /// The URL is forbidden or unreachable, or its document is no metadata.
+    #[boxed_future]
     pub async fn saml_metadata(
         &self,
         realm: &RealmId,
@@ -101,6 +103,7 @@ impl Core {
     ///
     /// # Errors
     /// As [`Self::saml_metadata`].
+    #[boxed_future]
     pub async fn saml_client_metadata(
         &self,
         realm: &RealmId,
@@ -111,6 +114,7 @@ impl Core {
         self.cached_metadata(realm, url, UrlSource::of_client(client), freshness).await
     }
 
+    #[boxed_future]
     async fn cached_metadata(
         &self,
         realm: &RealmId,
@@ -144,6 +148,7 @@ impl Core {
         Ok(without_expired(entities, now()))
     }
 
+    #[boxed_future]
     async fn fetch_metadata(&self, key: &MetadataKey) -> Result<Entities, String> {
         let entities = match self.outbound.get(&key.url, key.source).await {
             Ok(body) => metadata::read(&body).map_err(|error| error.to_string()),

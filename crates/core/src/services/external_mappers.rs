@@ -6,6 +6,7 @@ use keyraft_cluster::{
     handle,
     session::{SessionKind, SessionNotes, UserSession},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Client, HookKind, JsonObject, ProtocolMapper, UnixMs,
     script::{Output, Script, ScriptHttpRequest, ScriptInput, ScriptSnapshot},
@@ -137,6 +138,7 @@ impl<'a> ExternalCalls<'a> {
     ///
     /// # Errors
     /// A [`MapperFailure`].
+    #[boxed_future]
     pub async fn hook(&mut self, mapper: &str, hook: &str) -> Result<JsonObject, Error> {
         if let Some((_, claims)) = self.answers.iter().find(|(called, _)| called == hook) {
             return Ok(claims.clone());

@@ -48,7 +48,6 @@ impl Core {
         if realm.keys.active(algorithm).is_some() {
             return Ok(Arc::clone(realm));
         }
-        // Boxed, because every token passes through here and almost none needs a new key.
         self.add_fallback_key(realm, algorithm).await
     }
 

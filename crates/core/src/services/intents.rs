@@ -1,5 +1,6 @@
 //! Asks an Open Banking service whether an intent belongs to a client.
 
+use keyraft_macros::boxed_future;
 use keyraft_model::EventError;
 use keyraft_realm::client_policies::{PolicyViolation, executors::intent::IntentCheck, violation::require};
 use serde::Deserialize;
@@ -17,6 +18,7 @@ struct Answer {
 ///
 /// # Errors
 /// A [`PolicyViolation`] if it does not, or if the service gives no valid answer.
+#[boxed_future]
 pub async fn verify(core: &Core, check: &IntentCheck, client_id: &str) -> Result<(), PolicyViolation> {
     let question = json!({ "intent_id": check.intent, "client_id": client_id });
     match core.outbound.post_json::<Answer>(&check.endpoint, UrlSource::Administrator, &question).await {

@@ -13,7 +13,7 @@ mod transport;
 
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Attributes, HasSettings as _, RealmId, Setting, UnixMs,
     setting::smtp_config::{
@@ -182,40 +182,39 @@ impl Mailer {
     ///
     /// # Errors
     /// [`MailError`]; the reason of a [`MailError::Transport`] is in the log.
-    pub fn send<'a>(
-        &'a self,
-        realm: &'a RealmId,
-        public_url: &'a str,
-        smtp: &'a Smtp,
-        message: &'a MailMessage,
-    ) -> BoxFuture<'a, Result<(), MailError>> {
-        Box::pin(async move {
-            let (envelope, formatted) = compose(smtp, message)?;
-            let _permit = self.permits.take(realm).ok_or(MailError::Busy)?;
-            let hello = smtp.hello_name(public_url);
-            let span = tracing::info_span!(
-                "smtp send",
-                otel.kind = "client",
-                otel.status_code = tracing::field::Empty,
-                server.address = smtp.host(),
-                server.port = i64::from(smtp.port()),
-            );
-            let delivery = smtp.deliver(self, realm, &hello, &envelope, &formatted);
-            let sent = tokio::time::timeout(smtp.timeouts.whole, delivery).instrument(span.clone()).await;
-            let error = match sent {
-                Ok(Ok(())) => return Ok(()),
-                Ok(Err(error)) => Some(error),
-                Err(_) => None,
-            };
-            span.record("otel.status_code", "error");
-            let reason = error.as_deref().map_or_else(
-                || transport::timed_out(TIMEOUT.key, smtp.timeouts.whole).to_string(),
-                |error| chain(error),
-            );
-            tracing::warn!(host = smtp.host(), port = smtp.port(), reason, "failed to send email");
-            let lacks_token = error.as_ref().is_some_and(|error| error.is::<TokenError>());
-            Err(if lacks_token { MailError::Token } else { MailError::Transport(error) })
-        })
+    #[boxed_future]
+    pub async fn send(
+        &self,
+        realm: &RealmId,
+        public_url: &str,
+        smtp: &Smtp,
+        message: &MailMessage,
+    ) -> Result<(), MailError> {
+        let (envelope, formatted) = compose(smtp, message)?;
+        let _permit = self.permits.take(realm).ok_or(MailError::Busy)?;
+        let hello = smtp.hello_name(public_url);
+        let span = tracing::info_span!(
+            "smtp send",
+            otel.kind = "client",
+            otel.status_code = tracing::field::Empty,
+            server.address = smtp.host(),
+            server.port = i64::from(smtp.port()),
+        );
+        let delivery = smtp.deliver(self, realm, &hello, &envelope, &formatted);
+        let sent = tokio::time::timeout(smtp.timeouts.whole, delivery).instrument(span.clone()).await;
+        let error = match sent {
+            Ok(Ok(())) => return Ok(()),
+            Ok(Err(error)) => Some(error),
+            Err(_) => None,
+        };
+        span.record("otel.status_code", "error");
+        let reason = error.as_deref().map_or_else(
+            || transport::timed_out(TIMEOUT.key, smtp.timeouts.whole).to_string(),
+            |error| chain(error),
+        );
+        tracing::warn!(host = smtp.host(), port = smtp.port(), reason, "failed to send email");
+        let lacks_token = error.as_ref().is_some_and(|error| error.is::<TokenError>());
+        Err(if lacks_token { MailError::Token } else { MailError::Transport(error) })
     }
 }
 

@@ -6,6 +6,7 @@ use std::{
 };
 
 use keyraft_authz::{PolicySet, PolicySetEdit};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     AuthzScopeId, ResourceId, TicketId, UnixMs, UserId,
     authorization::{Resource, Scope, Ticket},
@@ -194,6 +195,7 @@ impl Core {
     }
 
     /// Grants access to a resource that [`Self::owned_resource`] has returned. Either all grants apply or none.
+    #[boxed_future]
     pub async fn share_resource(
         &self,
         realm: &RealmView,

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use keyraft_authz::PolicySet;
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     AuthzScopeId, OperationType, PolicyId, ResourceType,
     authorization::{DecisionStrategy, Logic, Policy, Resource, Rule},
@@ -124,6 +125,7 @@ impl ProtectionCaller {
 
 impl Core {
     /// Creates a permission on the caller's resource, and returns its representation. Like Keycloak, it has no admin event.
+    #[boxed_future]
     pub async fn create_uma_policy(
         &self,
         caller: &ProtectionCaller,
@@ -163,6 +165,7 @@ impl Core {
     }
 
     /// Replaces the settings and subjects of the caller's permission.
+    #[boxed_future]
     pub async fn update_uma_policy(
         &self,
         caller: &ProtectionCaller,
@@ -192,6 +195,7 @@ impl Core {
     }
 
     /// Deletes the caller's permission, unless granted tickets stand on it.
+    #[boxed_future]
     pub async fn delete_uma_policy(&self, caller: &ProtectionCaller, id: &str) -> Result<(), SharingError> {
         let actor = self.auditor(caller).await?;
         self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {

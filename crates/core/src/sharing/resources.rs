@@ -1,6 +1,7 @@
 //! The protection API's operations on resources (`resource_set`). A user manages only their own.
 
 use keyraft_authz::PolicySet;
+use keyraft_macros::boxed_future;
 use keyraft_model::{OperationType, ResourceType, authorization::Resource};
 use keyraft_realm::representation::input::{Input as _, List};
 use serde_json::{Value, json};
@@ -46,6 +47,7 @@ impl Core {
     ///
     /// # Errors
     /// [`SharingError`]. An `_id` that is taken is a conflict, whereas Keycloak overwrites that resource.
+    #[boxed_future]
     pub async fn register_resource(
         &self,
         caller: &ProtectionCaller,
@@ -74,6 +76,7 @@ impl Core {
     }
 
     /// Replaces a resource that the caller manages. It keeps its owner.
+    #[boxed_future]
     pub async fn update_registered_resource(
         &self,
         caller: &ProtectionCaller,
@@ -94,6 +97,7 @@ impl Core {
     }
 
     /// Deletes a resource that the caller manages, with its tickets and user-managed permissions.
+    #[boxed_future]
     pub async fn delete_registered_resource(
         &self,
         caller: &ProtectionCaller,

@@ -1,6 +1,7 @@
 //! The protection API's operations on tickets: requests for access, which a resource's owner grants.
 
 use keyraft_authz::PolicySet;
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     AuthzScopeId, ResourceId, TicketId, UserId,
     authorization::{Resource, Ticket},
@@ -46,6 +47,7 @@ pub struct TicketFilter<'a> {
 
 impl Core {
     /// Creates a ticket for a resource that the caller manages, and returns its representation.
+    #[boxed_future]
     pub async fn create_ticket(
         &self,
         caller: &ProtectionCaller,
@@ -102,6 +104,7 @@ impl Core {
     }
 
     /// Grants a ticket, or deletes it if the input does not grant it.
+    #[boxed_future]
     pub async fn decide_ticket(
         &self,
         caller: &ProtectionCaller,
@@ -127,6 +130,7 @@ impl Core {
     }
 
     /// Deletes a ticket, which its requester may do too.
+    #[boxed_future]
     pub async fn delete_ticket(&self, caller: &ProtectionCaller, id: &str) -> Result<(), SharingError> {
         self.edit_or_refuse(&caller.realm, caller.server(), caller.owner(), |edit| {
             let (ticket, resource) = find(edit, id)?;

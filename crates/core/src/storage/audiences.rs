@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use keyraft_macros::boxed_future;
 use keyraft_store::changes::ChangeKind;
 
 use super::cache::invalidations::Invalidations;
@@ -38,6 +39,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Internal`] if the client cannot be read.
+    #[boxed_future]
     pub async fn client_of_audience(
         &self,
         realm: &RealmView,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, client_attribute};
 use keyraft_realm::identity_assertions::is_same_url;
 use keyraft_store::clients;
@@ -15,6 +16,7 @@ impl Core {
     /// Returns a client whose attribute `name` has this value: an enabled SAML client if there is one.
     ///
     /// Only the first lookup of such a client on each node searches the database.
+    #[boxed_future]
     pub async fn saml_client_with(
         &self,
         realm: &RealmView,

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use futures::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     ClientUuid, Consent, Credential, CredentialSummary, Realm, RealmId, UnixMs, UserId, text,
 };
@@ -65,6 +66,7 @@ impl Core {
     ///
     /// # Errors
     /// As [`Core::realm`].
+    #[boxed_future]
     pub async fn realm_by_id(&self, id: &RealmId) -> Result<Option<Arc<RealmView>>, Error> {
         if let Some(view) = self.caches.realm_lookups.count(self.caches.realm_by_id(id)) {
             return if_open(Some(view));
@@ -94,6 +96,7 @@ impl Core {
     }
 
     /// Returns a client by `client_id`, even if it is disabled.
+    #[boxed_future]
     pub async fn client(&self, realm: &RealmView, client_id: &str) -> Result<Option<Arc<ClientView>>, Error> {
         let id = &realm.id;
         if let Some(view) = self.caches.client_lookups.count(self.caches.client(id, client_id)) {
@@ -159,7 +162,7 @@ impl Core {
         };
         match stored.as_ref().and_then(|record| record.end_dates().min()) {
             Some(first) => {
-                let now = Box::pin(self.now()).await?;
+                let now = self.now().await?;
                 Ok(stored.map(|record| if first <= now { Arc::new(record.at(now)) } else { record }))
             }
             None => Ok(stored),
@@ -232,23 +235,21 @@ impl Core {
     }
 
     /// The service account of a client.
-    pub fn service_account<'a>(
-        &'a self,
-        realm: &'a RealmView,
-        client: &'a ClientUuid,
-    ) -> BoxFuture<'a, Result<Option<Arc<UserRecord>>, Error>> {
-        Box::pin(async move {
-            let realm_id = &realm.id;
-            let read = users::find_service_account(&self.store, realm_id, client)
-                .map_ok(|found| found.map(|found| found.value.id));
-            let remembered =
-                self.service_account_from_disk_cache(realm_id, client).map(|found| found.map(Some));
-            let Some(id) = or_cached(read.map_err(Arc::new).boxed(), remembered.boxed()).await? else {
-                return Ok(None);
-            };
-            let account = self.user(realm, &id).await?;
-            Ok(account.filter(|account| account.user.service_account_client.as_ref() == Some(client)))
-        })
+    #[boxed_future]
+    pub async fn service_account(
+        &self,
+        realm: &RealmView,
+        client: &ClientUuid,
+    ) -> Result<Option<Arc<UserRecord>>, Error> {
+        let realm_id = &realm.id;
+        let read = users::find_service_account(&self.store, realm_id, client)
+            .map_ok(|found| found.map(|found| found.value.id));
+        let remembered = self.service_account_from_disk_cache(realm_id, client).map(|found| found.map(Some));
+        let Some(id) = or_cached(read.map_err(Arc::new).boxed(), remembered.boxed()).await? else {
+            return Ok(None);
+        };
+        let account = self.user(realm, &id).await?;
+        Ok(account.filter(|account| account.user.service_account_client.as_ref() == Some(client)))
     }
 
     /// The credentials of a user, in the order in which they are offered.
@@ -276,20 +277,19 @@ impl Core {
     }
 
     /// As [`Core::credential_summaries`], without the password of a user federation provider.
-    pub fn credential_summaries_stored<'a>(
-        &'a self,
-        realm: &'a RealmId,
-        user: &'a UserId,
-    ) -> BoxFuture<'a, Result<Vec<CredentialSummary>, Error>> {
-        Box::pin(async move {
-            let summarize = |held: Vec<Credential>| held.into_iter().map(CredentialSummary::from).collect();
-            if let Some(held) = self.caches.credentials(realm, user) {
-                return Ok(summarize(held));
-            }
-            // The whole credentials are read where possible, so that this node can check them during a later outage.
-            let cached = async { self.record(realm, user).await.ok()??.credentials.clone() };
-            or_cached(self.load_credentials(realm, user).map_ok(summarize).boxed(), cached.boxed()).await
-        })
+    #[boxed_future]
+    pub async fn credential_summaries_stored(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+    ) -> Result<Vec<CredentialSummary>, Error> {
+        let summarize = |held: Vec<Credential>| held.into_iter().map(CredentialSummary::from).collect();
+        if let Some(held) = self.caches.credentials(realm, user) {
+            return Ok(summarize(held));
+        }
+        // The whole credentials are read where possible, so that this node can check them during a later outage.
+        let cached = async { self.record(realm, user).await.ok()??.credentials.clone() };
+        or_cached(self.load_credentials(realm, user).map_ok(summarize).boxed(), cached.boxed()).await
     }
 
     /// Returns a user's consent for a client, or `None` if it was never granted or was revoked.
@@ -319,6 +319,7 @@ impl Core {
     }
 
     /// Returns the cluster's time, which is never before that of a logout or revocation that has been answered.
+    #[boxed_future]
     pub async fn now(&self) -> Result<UnixMs, Error> {
         if let Some(view) = self.cluster.leased_view() {
             return Ok(view.now());

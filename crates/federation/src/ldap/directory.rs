@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{Component, HasSettings as _, setting::directory_config};
 use ldap3_proto::proto::{
     LdapAddRequest, LdapModify, LdapModifyDNRequest, LdapModifyRequest, LdapModifyType, LdapOp,
@@ -113,12 +114,13 @@ impl Directory {
     }
 
     /// Sends a request that changes the entry `dn`, and follows referrals that keep its name.
+    #[boxed_future]
     pub(super) async fn write(&self, dn: &Dn, request: Request) -> Result<(), LdapError> {
         let mut route = Route::new(dn.clone(), SearchScope::Base);
         loop {
             let pool = self.pool_of(&route.current().base)?;
             // Unboxed, the future would enlarge that of every caller.
-            let response = Box::pin(pool.write(&request)).await?;
+            let response = pool.write(&request).await?;
             route.add(&self.pool.settings, &response.referral, SearchScope::Base);
             if !route.advance() || route.current().base != *dn {
                 return response.check();

@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use keyraft_macros::boxed_future;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     time::Instant,
@@ -120,6 +121,7 @@ impl Pool {
 
     /// Binds as a user on a connection that is closed afterwards.
     #[tracing::instrument(name = "ldap.bind", level = "debug", skip_all)]
+    #[boxed_future]
     pub(super) async fn bind_user(&self, bind: &Request) -> Result<Response, LdapError> {
         let _permit = self.enter(Lane::UserBind).await?;
         let opened = self.fail_over(bind, self.settings.read_timeout).await;

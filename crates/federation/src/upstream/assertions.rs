@@ -7,6 +7,7 @@ use keyraft_crypto::{
     jose,
     keys::{Algorithm, VerifyingKey},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{IdentityProvider, JsonObject, setting::broker_config};
 use serde_json::Value;
 use url::Url;
@@ -94,6 +95,7 @@ impl<'a> Upstream<'a> {
 
     /// Fetches the JWK Set of a Kubernetes cluster: from its API server if this server runs in it, and otherwise from
     /// the URL in its discovery document, without credentials.
+    #[boxed_future]
     async fn cluster_key_set(&self, discovery: &Url) -> Result<Vec<u8>, UpstreamError> {
         let issuer = assertion_issuer(self.settings.0).unwrap_or_default();
         let response = if let Some(response) = self.host.own_cluster_keys(issuer).await? {

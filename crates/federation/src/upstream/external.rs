@@ -4,6 +4,7 @@
 //! which tokens. The provider's restrictions on users apply as they do to a login.
 
 use keyraft_crypto::jose;
+use keyraft_macros::boxed_future;
 use keyraft_model::{IdentityProvider, JsonObject, setting::broker_config};
 use serde_json::Value;
 
@@ -61,7 +62,7 @@ impl Upstream<'_> {
                 encoded
             }
             ExternalToken::AppleCode { code, app, redirect_uri } => {
-                redeemed = Box::pin(self.redeem_for_app(code, app, redirect_uri)).await?;
+                redeemed = self.redeem_for_app(code, app, redirect_uri).await?;
                 redeemed.get("id_token").ok_or_else(|| invalid("the response has no ID token"))?
             }
         };
@@ -105,6 +106,7 @@ impl Upstream<'_> {
     }
 
     /// Redeems a code at Apple, as the app that it was issued to.
+    #[boxed_future]
     async fn redeem_for_app(
         &self,
         code: &str,

@@ -5,6 +5,7 @@ use std::{fmt, time::Duration};
 use futures::future::BoxFuture;
 use http::{HeaderValue, StatusCode, header};
 use keyraft_crypto::jose;
+use keyraft_macros::boxed_future;
 use keyraft_model::JsonObject;
 use oauth2::{
     AccessToken, AsyncHttpClient, AuthUrl, AuthorizationCode, ClientId, EndpointNotSet, EndpointSet,
@@ -84,6 +85,7 @@ impl<'a> Upstream<'a> {
         Ok(reply.into_tokens(self.host.now()))
     }
 
+    #[boxed_future]
     pub(super) async fn exchange_code(
         &self,
         endpoints: &Endpoints,

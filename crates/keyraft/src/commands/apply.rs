@@ -29,5 +29,5 @@ pub(super) fn run(options: &Apply) -> anyhow::Result<()> {
         recommended: options.recommended,
         now: offline::now(),
     };
-    runtime.block_on(Box::pin(apply_all(&mut server, realms, options)))
+    runtime.block_on(apply_all(&mut server, realms, options))
 }

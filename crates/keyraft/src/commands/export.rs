@@ -15,6 +15,7 @@ use std::{
 };
 
 use anyhow::{Context as _, bail, ensure};
+use keyraft_macros::boxed_future;
 use keyraft_store::{Db, realms, users};
 use keyraft_transfer::import::{TransferProgress, files};
 
@@ -46,7 +47,7 @@ pub(super) fn run(options: Export) -> anyhow::Result<()> {
         super::runtime(&config)?.block_on(async {
             let (store, _) = offline::open(&config).await?;
             let mut signals = Signals::listen()?;
-            let writing = Box::pin(write(&store, &destination, realm.as_deref(), form, progress));
+            let writing = write(&store, &destination, realm.as_deref(), form, progress);
             // Dropping the export removes its partial files, which hold secrets.
             let written = tokio::select! {
                 written = writing => written,
@@ -91,6 +92,7 @@ struct Written {
 }
 
 /// Writes one realm or all from one snapshot.
+#[boxed_future]
 async fn write(
     store: &Db,
     destination: &Destination,

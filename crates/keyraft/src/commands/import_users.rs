@@ -9,6 +9,7 @@ use std::{path::Path, time::SystemTime};
 
 use anyhow::{Context as _, bail, ensure};
 use keyraft_apply::admin_client::AdminClient;
+use keyraft_macros::boxed_future;
 use keyraft_management::user_jobs::{ExistingUserPolicy, ImportRow, JobAction, JobState, UserJob};
 use keyraft_model::{UnixMs, user_attribute::LOCALE};
 use keyraft_realm::{representation::passwords::PasswordKind, user_profile::UserProfile};
@@ -37,7 +38,7 @@ pub(super) fn run(options: &ImportUsers) -> anyhow::Result<()> {
     let sheet = runtime.block_on(read(options)).with_context(|| options.file.display().to_string())?;
     let mut server = connection::server(&options.connection)?;
     server.select(&options.realm);
-    let result = runtime.block_on(Box::pin(import(&mut server, &sheet, options)));
+    let result = runtime.block_on(import(&mut server, &sheet, options));
     runtime.block_on(server.sign_out());
     result
 }
@@ -71,6 +72,7 @@ async fn read(options: &ImportUsers) -> anyhow::Result<Sheet> {
     Ok(sheet)
 }
 
+#[boxed_future]
 async fn import(server: &mut AdminClient, sheet: &Sheet, options: &ImportUsers) -> anyhow::Result<()> {
     let rows = rows(sheet, &profile(server).await?, firebase_hashing(options).await?, options)?;
     if options.print {

@@ -5,6 +5,7 @@ use std::path::Path;
 use anyhow::{Context as _, ensure};
 use keyraft_core::storage::seal;
 use keyraft_crypto::{password::Hasher, seal::DataKeys};
+use keyraft_macros::boxed_future;
 use keyraft_model::UnixMs;
 use keyraft_store::Db;
 use keyraft_transfer::bootstrap::BootstrapAdmin;
@@ -80,6 +81,7 @@ pub(super) async fn open(config: &Config) -> anyhow::Result<(Db, Hasher)> {
 }
 
 /// Opens the database, and returns its data keys too.
+#[boxed_future]
 pub(super) async fn open_with_keys(config: &Config) -> anyhow::Result<(Db, DataKeys)> {
     require_master_key(config)?;
     dev::create_private_folder(&config.general.data_dir)?;

@@ -1,6 +1,7 @@
 //! `keyraft repair`: runs Keycloak's migrations on realms that were imported without them.
 
 use anyhow::Context as _;
+use keyraft_macros::boxed_future;
 use keyraft_realm::admin_roles::MASTER;
 use keyraft_store::{Db, realms};
 use keyraft_transfer::import::repair::{self, RepairOptions};
@@ -33,7 +34,7 @@ pub(super) fn run(options: RepairRealms) -> anyhow::Result<()> {
 /// Repairs `master` if no administrator could use the admin API otherwise.
 pub(super) async fn unlock_master(store: &Db) -> anyhow::Result<()> {
     if repair::locks_administrators_out(store).await? {
-        Box::pin(repair_realm(store, MASTER, RepairOptions::default())).await?;
+        repair_realm(store, MASTER, RepairOptions::default()).await?;
     }
     Ok(())
 }
@@ -52,6 +53,7 @@ pub(crate) async fn warn_of_lockout(store: &Db) -> anyhow::Result<()> {
     Ok(())
 }
 
+#[boxed_future]
 async fn repair_realm(store: &Db, name: &str, repair: RepairOptions) -> anyhow::Result<()> {
     let changes = repair::realm(store, name, repair, offline::now()).await;
     let changes = changes.with_context(|| format!("failed to repair the realm {name:?}"))?;

@@ -12,6 +12,7 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     auth::action_tokens::{ActionToken, ActionTokenPurpose, action_url, awaits_first_sign_in},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{DurationMs, EventType, PageError, UnixMs, action_id, user::UserInvitation};
 use keyraft_realm::federation;
 use keyraft_web::mail::{MailedLink, RenderedEmail};
@@ -48,6 +49,7 @@ pub(super) fn lacks_first_password(realm: &RealmView, link: &VerifiedLink, now: 
 }
 
 /// Offers a new link, and sends it once the user has confirmed. A mail scanner does not confirm.
+#[boxed_future]
 pub(super) async fn renew(cx: AuthContext, link: VerifiedLink) -> Result<Response, Error> {
     let user = &link.user;
     let address = user.user.email.as_deref().unwrap_or_default();

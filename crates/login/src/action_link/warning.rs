@@ -6,6 +6,7 @@ use keyraft_core::{
     account::handover::{Handover, ending_links},
     auth::action_tokens::ActionTokenPurpose,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::credential_type::SECOND_FACTORS;
 use keyraft_web::Fields;
 
@@ -38,6 +39,7 @@ impl Choice {
 
 /// Returns the warning, if the link's next page would lead to a handover that removes a second factor, a linked account,
 /// an API key or a delegation.
+#[boxed_future]
 pub(super) async fn page(cx: &AuthContext, link: &VerifiedLink) -> Result<Option<Response>, Error> {
     let awaits_confirmation = link.token.purpose() == ActionTokenPurpose::ExecuteActions && !link.is_own;
     if awaits_confirmation

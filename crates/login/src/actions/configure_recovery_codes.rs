@@ -195,7 +195,7 @@ pub(super) async fn offer_after(cx: &mut AuthContext, kind: &str) -> Result<(), 
         && !second_factor::holds(cx, RECOVERY_CODES)
         && !cx.auth_session.pending_actions.iter().any(|pending| pending == alias);
     // Prevents a step-up bypass: the codes may reach a level that this login has not.
-    if is_wanted && !Box::pin(second_factor::needs_step_up_to_enrol(cx, RECOVERY_CODES)).await? {
+    if is_wanted && !second_factor::needs_step_up_to_enrol(cx, RECOVERY_CODES).await? {
         cx.auth_session.pending_actions.push(alias.to_owned());
         cx.auth_session.notes.insert(OFFERED.to_owned(), kind.to_owned());
     }

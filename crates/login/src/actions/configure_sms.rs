@@ -107,7 +107,7 @@ async fn confirm(
     ];
     let is_correct = match codes.challenge(cx, sent).zip(form.filled("code")) {
         Some((challenge, code)) => {
-            Box::pin(cx.core().confirm_recipient(&challenge, code, cx.browser.origin.client_ip)).await?
+            cx.core().confirm_recipient(&challenge, code, cx.browser.origin.client_ip).await?
         }
         None => false,
     };

@@ -9,6 +9,7 @@ use axum::response::Response;
 use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord};
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventType, PageError, User, user_attribute};
 use keyraft_realm::{federation, required_actions::BuiltInAction};
 use keyraft_web::{
@@ -75,7 +76,7 @@ pub(crate) async fn run(cx: &mut AuthContext) {
     if let Some(tag) = chosen(&cx.browser) {
         if is_writable
             && stored != Some(tag.as_str())
-            && let Err(error) = Box::pin(store(cx, &user, &tag)).await
+            && let Err(error) = store(cx, &user, &tag).await
         {
             tracing::warn!(%error, realm = realm.name, "failed to store the user's locale");
         }
@@ -86,6 +87,7 @@ pub(crate) async fn run(cx: &mut AuthContext) {
     }
 }
 
+#[boxed_future]
 async fn store(cx: &mut AuthContext, user: &UserRecord, tag: &str) -> Result<(), Error> {
     let set = |user: &mut User| {
         user.attributes.insert(user_attribute::LOCALE.to_owned(), vec![tag.to_owned()]);

@@ -6,6 +6,7 @@ use axum::response::Response;
 use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord, account::own_email, auth::account_setup};
+use keyraft_macros::boxed_future;
 use keyraft_model::{Conflict, EventType, MultiAttributes, PageError, User, action_id, user_attribute};
 use keyraft_realm::{
     flows::providers::EMAIL_FACTOR,
@@ -125,7 +126,7 @@ async fn submit(
 
     let pending = own_email::address_to_confirm(&realm, &user.user, &checked);
     if let Some(address) = &pending
-        && let Err(error) = Box::pin(request_address(cx, user, &shown, address)).await
+        && let Err(error) = request_address(cx, user, &shown, address).await
     {
         return retry(faults_of(error)?);
     }
@@ -156,6 +157,7 @@ async fn submit(
 }
 
 /// Sends the link that confirms the address in a form, unless another user has one of its names.
+#[boxed_future]
 async fn request_address(
     cx: &AuthContext,
     user: &UserRecord,

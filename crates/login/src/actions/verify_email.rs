@@ -61,7 +61,7 @@ impl RequiredAction for VerifyEmail {
                 let Some(correction) = wrong_address::correction(cx, user) else {
                     return Ok(ActionOutcome::Retry(Notice::Due));
                 };
-                let page = Box::pin(wrong_address::correct(cx, user, correction)).await?;
+                let page = wrong_address::correct(cx, user, correction).await?;
                 return Ok(ActionOutcome::Respond(Box::new(page)));
             }
 

@@ -90,7 +90,7 @@ impl RequiredAction for WebAuthnRegister {
                     offer::decline(cx);
                 }
                 // Not `Completed`, which would count as a verified passkey.
-                return Ok(ActionOutcome::Respond(Box::new(Box::pin(cx.conclude(Ok(None))).await?)));
+                return Ok(ActionOutcome::Respond(Box::new(cx.conclude(Ok(None)).await?)));
             }
             load_keys(cx, user).await?;
             if form.filled("isSetRetry").is_some() {

@@ -14,6 +14,7 @@ use keyraft_core::{
     },
     broker::links::{linkable, may_sign_in},
 };
+use keyraft_macros::boxed_future;
 
 use super::AuthContext;
 use crate::{
@@ -51,6 +52,7 @@ impl AuthContext {
     }
 
     /// Sends a user who has signed in another way to the provider that their organization requires, or refuses the login.
+    #[boxed_future]
     pub(crate) async fn leave_for_required_provider(&mut self) -> Result<Response, Error> {
         let realm = Arc::clone(&self.browser.realm);
         let user = self.user.clone().unwrap_or_default();
@@ -72,6 +74,7 @@ impl AuthContext {
     }
 
     /// Admits the user of a login whose flow has succeeded.
+    #[boxed_future]
     pub(crate) async fn admit(
         &self,
         path: AdmissionPath,
@@ -100,8 +103,7 @@ impl AuthContext {
         };
         let realm = &self.browser.realm;
         let client = &self.browser.client;
-        let admitted =
-            Box::pin(self.core().admit(path, realm, Some(client), &user.user.id, evidence)).await?;
+        let admitted = self.core().admit(path, realm, Some(client), &user.user.id, evidence).await?;
         Ok(admitted.map_err(|refusal| match (refusal, &aliases) {
             (AdmissionRefusal::NotMember, Some(aliases)) => {
                 FlowFailure::NotMember(missing_membership(realm, user, aliases))

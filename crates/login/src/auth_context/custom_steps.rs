@@ -5,6 +5,7 @@
 
 use keyraft_core::{Error, UserRecord, auth::admission::login_hook};
 use keyraft_crypto::{digest, encoding};
+use keyraft_macros::boxed_future;
 use keyraft_model::UserId;
 use serde_json::json;
 
@@ -42,9 +43,9 @@ impl AuthContext {
                 return Ok(Err(FlowFailure::Rejected(rejection.clone())));
             }
             let rejection = match self.run_flow().await? {
-                Err(FlowFailure::AwaitsScript(pending)) => Box::pin(self.run_script(&pending)).await?,
+                Err(FlowFailure::AwaitsScript(pending)) => self.run_script(&pending).await?,
                 Ok(NextStep::Done(completion)) if !completion.login_hooks.is_empty() => {
-                    match Box::pin(self.ask_login_hooks(&completion.login_hooks)).await? {
+                    match self.ask_login_hooks(&completion.login_hooks).await? {
                         None => return Ok(Ok(NextStep::Done(completion))),
                         rejection => rejection,
                     }
@@ -75,6 +76,7 @@ impl AuthContext {
         }
     }
 
+    #[boxed_future]
     async fn ask_login_hooks(&mut self, hooks: &[String]) -> Result<Option<StepRejection>, Error> {
         // An OTP is verified only once the Raft log has consumed it.
         self.attempt.settle(&self.login.services().core.sessions).await?;
@@ -119,6 +121,7 @@ impl AuthContext {
         }
     }
 
+    #[boxed_future]
     async fn run_script(&mut self, step: &PendingScript) -> Result<Option<StepRejection>, Error> {
         self.attempt.settle(&self.login.services().core.sessions).await?;
         let mut client_notes = input::client_notes(&self.request);

@@ -6,6 +6,7 @@ use keyraft_core::{
     auth::second_factor::CREDENTIALS,
     broker::links::removal_details,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{DurationMs, EventType, User};
 
 use super::{AuthContext, fingerprint};
@@ -32,15 +33,17 @@ impl AuthContext {
     }
 
     /// Returns what a link to the user's address can do in this browser; `None` if its reader is the account's holder.
+    #[boxed_future]
     pub(crate) async fn handover_of(&self, record: &UserRecord) -> Result<Option<Handover>, Error> {
         let realm = &self.browser.realm;
         if !is_in_doubt(realm, &record.user) || self.is_signed_in_as(&record.user) {
             return Ok(None);
         }
-        Box::pin(self.core().handover_of(realm, record, self.completion.forces_login)).await.map(Some)
+        self.core().handover_of(realm, record, self.completion.forces_login).await.map(Some)
     }
 
     /// Like [`Self::handover_of`] for this login's unused link. A second factor shows the holder too.
+    #[boxed_future]
     pub(crate) async fn handover_by_link(&self) -> Result<Option<Handover>, Error> {
         let (Some(link), Some(record)) = (&self.auth_session.link, &self.user) else { return Ok(None) };
         if link.taken || self.shows_holder(&record.user) || record.user.email.as_ref() != Some(&link.email) {
@@ -58,6 +61,7 @@ impl AuthContext {
     }
 
     /// Gives the account to the reader of a link to `address`, and lets this login alone go on.
+    #[boxed_future]
     pub(crate) async fn take_over(&mut self, user: &User, address: &str) -> Result<(), Error> {
         let links = self.core().hand_over(&self.browser.realm, &user.id, address).await?;
         for link in &links {

@@ -30,7 +30,7 @@ impl AuthContext {
             return Ok(Err(FlowFailure::NoAlternativeSucceeded));
         }
         if self.is_first_login()
-            && let Err(failure) = Box::pin(self.load_candidates()).await?
+            && let Err(failure) = self.load_candidates().await?
         {
             return Ok(Err(failure));
         }
@@ -67,7 +67,7 @@ impl AuthContext {
                         return Ok(Err(failure));
                     }
                 }
-                Box::pin(self.second_factor_step()).await
+                self.second_factor_step().await
             }
             other => Ok(other),
         }

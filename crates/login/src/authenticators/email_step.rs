@@ -13,6 +13,7 @@ use keyraft_core::{
         credential_check::CredentialCheck,
     },
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{EntityKind, EventError, EventType, UnixMs};
 use keyraft_realm::flows::{
     code_options::CodeOptions,
@@ -106,7 +107,7 @@ async fn prepare(cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Resul
     if !cx.has_answered() || notice != Notice::None || sent_at(cx, prompt).is_some() {
         return Ok(notice);
     }
-    Box::pin(send(cx, prompt)).await
+    send(cx, prompt).await
 }
 
 /// Handles the form that asks for an email. The cooldown is a courtesy; the abuse limits bound the number of emails.
@@ -120,6 +121,7 @@ pub(super) async fn resend(cx: &mut AuthContext, prompt: &Prompt) -> Result<Resp
     cx.page(prompt, notice).await
 }
 
+#[boxed_future]
 async fn send(cx: &mut AuthContext, prompt: &Prompt) -> Result<Notice, Error> {
     // The previous step's attempt must not stay reserved while a slow SMTP server answers.
     cx.attempt.settle(&cx.login.services().core.sessions).await?;

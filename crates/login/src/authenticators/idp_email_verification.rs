@@ -14,6 +14,7 @@ use keyraft_core::{
     auth::action_tokens::{ActionToken, ActionTokenPurpose, Ticket},
 };
 use keyraft_crypto::random;
+use keyraft_macros::boxed_future;
 use keyraft_model::{EntityKind, EventType, PageError, UserId};
 use keyraft_web::{
     Fields, Page,
@@ -177,6 +178,7 @@ fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> Response {
 }
 
 /// Handles the link. The browser that asked for it continues its login; any other must confirm first.
+#[boxed_future]
 pub(crate) async fn follow(cx: AuthContext, link: VerifiedLink) -> Result<Response, Error> {
     let realm = &cx.browser.realm;
     let user = &link.user.user;

@@ -99,7 +99,7 @@ impl Form for OrganizationForm {
                 Ok(NextStep::Ask(next))
                     if form.has("password") && next.authenticator == Authenticator::UsernamePasswordForm =>
                 {
-                    Box::pin(super::verify(cx, &next, form)).await
+                    super::verify(cx, &next, form).await
                 }
                 _ => Ok(None),
             }

@@ -63,7 +63,7 @@ impl Form for OtpForm {
                 let before_otp = (cx.auth_session.clone(), cx.browser.cookies.clone());
                 cx.attempt = attempt;
                 let passed = cx.record_success(&prompt.execution, Some(&user), credential_type::OTP).await;
-                let error = match Box::pin(cx.conclude(passed.map(|()| None))).await {
+                let error = match cx.conclude(passed.map(|()| None)).await {
                     Ok(response) => return Ok(Some(response)),
                     Err(error) => error,
                 };

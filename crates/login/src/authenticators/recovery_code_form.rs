@@ -76,8 +76,7 @@ async fn prepare(cx: &mut AuthContext) -> Result<(), Error> {
     if !cx.is_unauthenticated()
         && let Some(user) = &cx.user
     {
-        cx.recovery_codes =
-            Box::pin(cx.core().remaining_recovery_codes(&cx.browser.realm, &user.user.id)).await?;
+        cx.recovery_codes = cx.core().remaining_recovery_codes(&cx.browser.realm, &user.user.id).await?;
     }
     Ok(())
 }

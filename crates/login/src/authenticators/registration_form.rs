@@ -125,7 +125,7 @@ async fn register(cx: &mut AuthContext, prompt: &Prompt, form: &Fields) -> Resul
     if !faults.is_empty() {
         return show_errors(cx, prompt, attributes, faults).await;
     }
-    if let Some(page) = Box::pin(hook::check(cx, prompt, &parts.hooks, &attributes, &values)).await? {
+    if let Some(page) = hook::check(cx, prompt, &parts.hooks, &attributes, &values).await? {
         return Ok(Some(page));
     }
     let details = event_details(&attributes);

@@ -114,7 +114,7 @@ async fn check(cx: &AuthContext, code: Option<&str>) -> Result<CredentialCheck, 
     let Some((challenge, code)) = sent.as_ref().and_then(|sent| codes.challenge(cx, sent)).zip(code) else {
         return Ok(CredentialCheck::Invalid);
     };
-    Box::pin(cx.core().check_sent_code(&challenge, code, cx.browser.origin.client_ip, true)).await
+    cx.core().check_sent_code(&challenge, code, cx.browser.origin.client_ip, true).await
 }
 
 fn render(cx: &AuthContext, form: StepForm<'_>, sent: Option<&SentCode>) -> Response {

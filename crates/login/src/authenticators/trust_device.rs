@@ -55,7 +55,7 @@ pub(crate) async fn device(cx: &AuthContext) -> Result<Device, Error> {
     let Some(secret) = cx.browser.cookies.get_part(TRUST, &cookie_part(&user.user)) else {
         return Ok(Device::Untrusted);
     };
-    match Box::pin(cx.core().is_trusted_device(&cx.browser.realm, &user.user, secret, cx.now)).await {
+    match cx.core().is_trusted_device(&cx.browser.realm, &user.user, secret, cx.now).await {
         Ok(true) => Ok(Device::Trusted),
         // Single sign-on does not need the trust, and must go on while the database is unavailable.
         Ok(false) | Err(Error::Unavailable(_)) => Ok(Device::Untrusted),

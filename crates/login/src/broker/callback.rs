@@ -11,6 +11,7 @@ use keyraft_federation::{
     saml::is_saml,
     upstream::{AuthorizationExchange, Callback, UpstreamError},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventType, IdentityProvider, PageError};
 use keyraft_web::{Fields, Form, extract::segment, page::redirect};
 use keyraft_wire::saml::binding::ReceivedMessage;
@@ -73,13 +74,13 @@ pub(crate) async fn get(
 ) -> Response {
     if let Some(test) = OpenTest::find(&req, &alias, &req.query) {
         let message = ReceivedMessage::from_query(raw_query.as_deref().unwrap_or_default());
-        return Box::pin(test.conclude(&login, &req, &req.query, message)).await;
+        return test.conclude(&login, &req, &req.query, message).await;
     }
     if let Some(provider) = saml::provider(&req, &alias) {
-        return Box::pin(saml::by_query(&login, req, &provider, None, raw_query)).await;
+        return saml::by_query(&login, req, &provider, None, raw_query).await;
     }
     let answer = req.query.clone();
-    Box::pin(receive(&login, req, &alias, &answer)).await
+    receive(&login, req, &alias, &answer).await
 }
 
 /// `POST`: an answer with `response_mode=form_post`.
@@ -102,11 +103,10 @@ pub(crate) async fn post(
         Err(response) => return response,
     };
     if let Some(test) = OpenTest::find(&req, &alias, &answer) {
-        return Box::pin(test.conclude(&login, &req, &answer, ReceivedMessage::from_form(answer.iter())))
-            .await;
+        return test.conclude(&login, &req, &answer, ReceivedMessage::from_form(answer.iter())).await;
     }
     if let Some(provider) = provider {
-        return Box::pin(saml::by_form(&login, req, &provider, None, &answer)).await;
+        return saml::by_form(&login, req, &provider, None, &answer).await;
     }
     if answer.filled("state").is_some_and(|state| !pending::is_present(&req.cookies(), state)) {
         // A browser withholds `SameSite=Lax` cookies from a cross-site POST, and sends them with the GET that follows.
@@ -118,10 +118,11 @@ pub(crate) async fn post(
             &format!("{issuer}/broker/{}/endpoint?{query}", segment(&alias)),
         );
     }
-    Box::pin(receive(&login, req, &alias, &answer)).await
+    receive(&login, req, &alias, &answer).await
 }
 
 /// Finds the login that an answer belongs to, and continues it.
+#[boxed_future]
 async fn receive(login: &Login, req: BrowserRequest, alias: &str, answer: &Fields) -> Response {
     let Some(provider) = providers::find(&req.realm, alias) else {
         return view::error_at(&req, StatusCode::NOT_FOUND, PageError::IdentityProviderNotFound);
@@ -141,7 +142,7 @@ async fn receive(login: &Login, req: BrowserRequest, alias: &str, answer: &Field
         Ok(cx) => cx,
         Err(response) => return *response,
     };
-    let result = Box::pin(accept(&mut cx, &provider, &pending, answer)).await;
+    let result = accept(&mut cx, &provider, &pending, answer).await;
     cx.respond(result.map(Some)).await
 }
 
@@ -171,6 +172,7 @@ pub(super) async fn resume(
 }
 
 /// Acts on the answer of an OAuth provider.
+#[boxed_future]
 async fn accept(
     cx: &mut AuthContext,
     provider: &IdentityProvider,
@@ -195,6 +197,7 @@ async fn accept(
 }
 
 /// Returns the response to an answer whose request is not open any more.
+#[boxed_future]
 pub(super) async fn refuse_closed(
     cx: &mut AuthContext,
     provider: &IdentityProvider,
@@ -221,6 +224,7 @@ pub(super) async fn refuse_closed(
 }
 
 /// Closes the request, and signs in or links the identity that its verified answer names.
+#[boxed_future]
 pub(super) async fn conclude(
     cx: &mut AuthContext,
     provider: &IdentityProvider,
@@ -237,10 +241,10 @@ pub(super) async fn conclude(
     match outcome {
         outcome if pending.linker.is_some() => {
             cx.forget_linker();
-            Box::pin(cx.conclude_link(provider, outcome.map_err(|declined| declined.code))).await
+            cx.conclude_link(provider, outcome.map_err(|declined| declined.code)).await
         }
-        Ok(identity) => Box::pin(cx.sign_in_brokered(provider, identity)).await,
-        Err(declined) => Box::pin(failure::declined(cx, provider, &declined)).await,
+        Ok(identity) => cx.sign_in_brokered(provider, identity).await,
+        Err(declined) => failure::declined(cx, provider, &declined).await,
     }
 }
 
@@ -256,7 +260,7 @@ pub(super) async fn retry(cx: &mut AuthContext, provider: &IdentityProvider, pen
     again.is_retry = true;
     let details = [("identity_provider", provider.alias.as_str()), ("login_retry", "true")];
     cx.event(EventType::IdentityProviderLogin, None, &details);
-    Box::pin(request::send(cx, provider, &again)).await
+    request::send(cx, provider, &again).await
 }
 
 async fn redeem(
@@ -279,5 +283,5 @@ async fn redeem(
         parameters: &parameters,
         response: &response,
     };
-    Box::pin(cx.core().redeem_upstream_code(&cx.browser.realm, provider, callback)).await
+    cx.core().redeem_upstream_code(&cx.browser.realm, provider, callback).await
 }

@@ -4,6 +4,7 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{Error, broker::links::display_name};
 use keyraft_federation::upstream::UpstreamError;
+use keyraft_macros::boxed_future;
 use keyraft_model::{Event, EventError, EventType, IdentityProvider, PageError, RefusalReason};
 
 use super::callback::Declined;
@@ -123,6 +124,7 @@ pub(super) async fn upstream(
 }
 
 /// Responds to a provider's error response (RFC 6749 section 4.1.2.1), usually with the login page.
+#[boxed_future]
 pub(super) async fn declined(
     cx: &mut AuthContext,
     provider: &IdentityProvider,

@@ -9,6 +9,7 @@ use keyraft_core::{
     broker::{customer, links},
 };
 use keyraft_federation::identity::BrokeredIdentity;
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventError, EventType, IdentityProvider, PageError};
 use keyraft_realm::required_actions::BuiltInAction;
 
@@ -21,6 +22,7 @@ use crate::{
 
 impl AuthContext {
     /// Ends a request with [`super::Purpose::Link`]. The error is the provider's error code, such as `access_denied`.
+    #[boxed_future]
     pub(crate) async fn conclude_link(
         &mut self,
         provider: &IdentityProvider,
@@ -28,7 +30,7 @@ impl AuthContext {
     ) -> Result<Response, Error> {
         if required_action::is_page_expired(self) {
             self.enter_new_tab(crate::FlowBinding::SignIn);
-            return Box::pin(self.next_with_notice(Notice::Expired)).await;
+            return self.next_with_notice(Notice::Expired).await;
         }
         // The user may have lost a role or a level while the browser was at the provider.
         let Some(user) = self.linking_user(provider).await? else {
@@ -50,7 +52,7 @@ impl AuthContext {
             }
             Err(_) => return Ok(self.link_failed(provider, PageError::IdentityProviderUnexpectedError)),
         }
-        Box::pin(self.next_with_notice(Notice::None)).await
+        self.next_with_notice(Notice::None).await
     }
 
     /// Returns the login's user, if they are authenticated and linking this provider is the due action.
@@ -85,7 +87,7 @@ impl AuthContext {
         if is_new {
             // As in Keycloak, only a first login grants `read-token`, which also opens the tokens of other providers.
             let without_role = IdentityProvider { add_read_token_role_on_create: None, ..provider.clone() };
-            match Box::pin(core.link_brokered_user(realm, &without_role, identity, id, false)).await {
+            match core.link_brokered_user(realm, &without_role, identity, id, false).await {
                 // The lookup below decides: the link stands if only the provider's email address is taken.
                 Ok(_) | Err(Error::Conflict { .. }) => {}
                 Err(Error::Invalid { .. }) if provider.is_from_customer() => {

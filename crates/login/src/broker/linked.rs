@@ -12,6 +12,7 @@ use keyraft_core::{
 };
 use keyraft_crypto::jose::numeric_date;
 use keyraft_federation::{identity::BrokeredIdentity, upstream::has_group_overage};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     EventError, EventType, FlowId, HasSettings as _, IdentityProvider, PageError, UnixMs, credential_type,
     setting::broker_config,
@@ -28,6 +29,7 @@ use crate::{
 
 impl AuthContext {
     /// Continues a sign-in with the provider's verified answer. It replaces the tab's earlier progress.
+    #[boxed_future]
     pub(super) async fn sign_in_brokered(
         &mut self,
         provider: &IdentityProvider,
@@ -50,7 +52,7 @@ impl AuthContext {
             }
         };
         let linked = match self.core().brokered_user(&realm, &provider.alias, &identity.subject).await? {
-            None => Box::pin(self.core().link_managed_member(&realm, provider, &identity)).await?,
+            None => self.core().link_managed_member(&realm, provider, &identity).await?,
             linked => linked,
         };
         // Admission refuses too, but only after the user's required actions.
@@ -109,6 +111,7 @@ impl AuthContext {
     }
 
     /// Continues with the post broker login flow or the required actions, once [`AuthContext::user`] is linked.
+    #[boxed_future]
     pub(crate) async fn continue_as_linked(&mut self) -> Result<Response, Error> {
         let Some(user) = self.user.clone() else {
             return Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, PageError::ExpiredCode)));
@@ -144,7 +147,7 @@ impl AuthContext {
                 self.with_cookies(redirect(StatusCode::FOUND, &self.url(self.endpoint(), None, false)))
             );
         }
-        let response = Box::pin(self.next_with_notice(Notice::None)).await?;
+        let response = self.next_with_notice(Notice::None).await?;
         // Most logins end in this request, and never write a row.
         if !self.request.silent && self.brokered.as_ref().is_some_and(|login| !login.is_stored) {
             self.save_brokered().await?;
@@ -247,9 +250,8 @@ impl AuthContext {
         let (Some(login), Some(provider)) = (&self.brokered, self.broker_provider()) else { return Ok(()) };
         self.discard_brokered().await;
         if let Some(user) = &self.user {
-            Box::pin(self.core().record_member_login(&self.browser.realm, &provider, &user.user)).await;
+            self.core().record_member_login(&self.browser.realm, &provider, &user.user).await;
         }
-        Box::pin(self.core().record_brokered_login(&self.browser.realm, &provider, &login.identity, session))
-            .await
+        self.core().record_brokered_login(&self.browser.realm, &provider, &login.identity, session).await
     }
 }

@@ -7,6 +7,7 @@ use keyraft_federation::{
     saml::is_saml,
     upstream::{AuthorizationExchange, AuthorizationRequest, UpstreamError},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{HasSettings as _, IdentityProvider, PageError, setting::broker_config};
 use keyraft_web::{
     extract::{query_value, segment},
@@ -54,6 +55,7 @@ impl AuthContext {
     }
 
     /// Responds to a flow that asks for a redirect to a provider.
+    #[boxed_future]
     pub(crate) async fn follow_redirector(&mut self, alias: &str) -> Response {
         // A broker flow would lose the answer that it runs for, and the local login must not stand in for the provider.
         let usable =
@@ -148,10 +150,11 @@ pub(crate) async fn start(
     }
     let login_hint = query.get("login_hint").filter(|hint| is_login_hint(hint)).map(str::to_owned);
     let pending = Pending::new(&cx, linker, login_hint);
-    Box::pin(send(&mut cx, &provider, &pending)).await
+    send(&mut cx, &provider, &pending).await
 }
 
 /// Sets the cookie of a new request, and sends the browser to the provider.
+#[boxed_future]
 pub(super) async fn send(cx: &mut AuthContext, provider: &IdentityProvider, pending: &Pending) -> Response {
     let state = pending::new_state(&cx.tab_id);
     let departure = if is_saml(provider) {

@@ -10,6 +10,7 @@ use axum::{
 use http::{StatusCode, header};
 use keyraft_core::{RealmView, broker::saml::SamlAnswer};
 use keyraft_federation::saml::{FailedSamlCheck, SamlCheck, is_saml};
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventError, EventType, IdentityProvider, PageError};
 use keyraft_web::{
     Fields, Form, Frame, Messages, Page,
@@ -45,7 +46,7 @@ pub(crate) async fn get_for_client(
     req: BrowserRequest,
 ) -> Response {
     let Some(provider) = provider(&req, &alias) else { return not_found(&req) };
-    Box::pin(by_query(&login, req, &provider, Some(&url_name), raw_query)).await
+    by_query(&login, req, &provider, Some(&url_name), raw_query).await
 }
 
 /// `POST …/endpoint/clients/{name}`: an IdP-initiated login by the POST binding.
@@ -57,7 +58,7 @@ pub(crate) async fn post_for_client(
 ) -> Response {
     let Some(provider) = provider(&req, &alias) else { return not_found(&req) };
     match Form::read_up_to(request, MAX_FORM).await {
-        Ok(Form(form)) => Box::pin(by_form(&login, req, &provider, Some(&url_name), &form)).await,
+        Ok(Form(form)) => by_form(&login, req, &provider, Some(&url_name), &form).await,
         Err(response) => response,
     }
 }
@@ -67,6 +68,7 @@ fn not_found(req: &BrowserRequest) -> Response {
 }
 
 /// Receives a message in the query. `url_name` names the client of an IdP-initiated login.
+#[boxed_future]
 pub(super) async fn by_query(
     login: &Login,
     req: BrowserRequest,
@@ -81,6 +83,7 @@ pub(super) async fn by_query(
 }
 
 /// Receives a message in a form.
+#[boxed_future]
 pub(super) async fn by_form(
     login: &Login,
     req: BrowserRequest,
@@ -108,7 +111,7 @@ async fn dispatch(
         (Ok(None), Some(artifact)) if url_name.is_none() && fields.duplicated().is_none() => {
             let answer = SamlAnswer::Artifact(artifact);
             let relay_state = fields.get("RelayState");
-            return Box::pin(response::solicited(login, req, provider, answer, relay_state)).await;
+            return response::solicited(login, req, provider, answer, relay_state).await;
         }
         (Err(refusal), _) => return refuse(login, &req, provider, &refusal),
         _ => {
@@ -119,7 +122,7 @@ async fn dispatch(
     };
     if ["LogoutRequest", "LogoutResponse"].iter().any(|name| received.document.is(SAMLP, name)) {
         let endpoint = endpoint(&req, &provider.alias, url_name);
-        return Box::pin(saml_logout::receive(login, req, provider, received, &endpoint)).await;
+        return saml_logout::receive(login, req, provider, received, &endpoint).await;
     }
     let Some(encoded) = fields.get("SAMLResponse").filter(|_| received.document.is(SAMLP, "Response")) else {
         return refuse(
@@ -131,10 +134,8 @@ async fn dispatch(
     };
     let answer = SamlAnswer::Response(&received, encoded);
     match url_name {
-        Some(url_name) => Box::pin(response::unsolicited(login, req, provider, answer, url_name)).await,
-        None => {
-            Box::pin(response::solicited(login, req, provider, answer, received.relay_state.as_deref())).await
-        }
+        Some(url_name) => response::unsolicited(login, req, provider, answer, url_name).await,
+        None => response::solicited(login, req, provider, answer, received.relay_state.as_deref()).await,
     }
 }
 

@@ -13,6 +13,7 @@ use keyraft_core::{
     },
 };
 use keyraft_federation::saml::{FailedSamlCheck, SamlCheck, SamlProviderSettings, is_saml};
+use keyraft_macros::boxed_future;
 use keyraft_model::{DurationMs, EntityKind, EventError, EventType, IdentityProvider, PageError, UnixMs};
 use keyraft_web::{Frame, Page, page::redirect, pages::FormPostPage};
 use keyraft_wire::{
@@ -60,6 +61,7 @@ impl From<Error> for Failure {
 }
 
 /// Handles a logout message that arrived at `endpoint` and is not verified yet.
+#[boxed_future]
 pub(super) async fn receive(
     login: &Login,
     browser: BrowserRequest,
@@ -74,10 +76,8 @@ pub(super) async fn receive(
     let is_request = received.document.is(SAMLP, "LogoutRequest");
     let result = match verified {
         Err(refusal) => Err(refusal.into()),
-        Ok(message) if is_request => {
-            Box::pin(accept_request(logout, provider, &message, received.relay_state)).await
-        }
-        Ok(message) => Box::pin(accept_response(logout, provider, &message)).await,
+        Ok(message) if is_request => accept_request(logout, provider, &message, received.relay_state).await,
+        Ok(message) => accept_response(logout, provider, &message).await,
     };
     result.unwrap_or_else(|failure| match failure {
         Failure::Refused(refusal) if is_request && refusal.check == SamlCheck::Signature => {
@@ -94,6 +94,7 @@ pub(super) async fn receive(
 }
 
 /// Ends the sessions that a request names, and starts the sequence that ends with the response.
+#[boxed_future]
 async fn accept_request(
     logout: Logout<'_>,
     provider: &IdentityProvider,
@@ -129,7 +130,7 @@ async fn accept_request(
     for session in sessions {
         let is_own = own.as_ref() == Some(&session.sid);
         is_signed_out |= is_own;
-        if let Some(ended) = Box::pin(logout.end(&mut sequence, &session, is_own)).await? {
+        if let Some(ended) = logout.end(&mut sequence, &session, is_own).await? {
             let mut event = logout.event(EventType::Logout, None);
             (event.user_id, event.session_id) =
                 (Some(ended.user.to_string()), Some(public_sid(&ended).to_string()));
@@ -137,7 +138,7 @@ async fn accept_request(
             core.events.emit(&event);
         }
     }
-    let mut response = Box::pin(logout.start(sequence)).await?;
+    let mut response = logout.start(sequence).await?;
     if is_signed_out {
         logout.clear_cookies(response.headers_mut());
     }
@@ -152,6 +153,7 @@ fn validity(request: &LogoutRequest, skew: DurationMs) -> Range<UnixMs> {
 }
 
 /// Continues the logout that a response belongs to.
+#[boxed_future]
 async fn accept_response(
     logout: Logout<'_>,
     provider: &IdentityProvider,

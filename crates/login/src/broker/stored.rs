@@ -6,6 +6,7 @@
 use keyraft_core::Error;
 use keyraft_crypto::random;
 use keyraft_federation::identity::BrokeredIdentity;
+use keyraft_macros::boxed_future;
 use keyraft_model::IdentityProvider;
 
 use super::BrokerLogin;
@@ -32,6 +33,7 @@ impl BrokerLogin {
 
 impl AuthContext {
     /// Loads the row that the tab's cookie names. Without it, the broker flows are closed.
+    #[boxed_future]
     pub(crate) async fn load_brokered(&mut self) -> Result<(), Error> {
         if self.auth_session.user.is_none() {
             // The browser's session says nothing about who owns the provider's account.
@@ -71,7 +73,7 @@ impl AuthContext {
     /// Deletes the row of a login that has ended. A failure does not change the response, because the row expires.
     pub(crate) async fn discard_brokered(&self) {
         let Some(login) = self.brokered.as_ref().filter(|login| login.is_stored) else { return };
-        if let Err(error) = Box::pin(self.core().delete_broker_login(&self.browser.realm, &login.id)).await {
+        if let Err(error) = self.core().delete_broker_login(&self.browser.realm, &login.id).await {
             tracing::warn!(%error, "failed to delete a finished brokered login; it will expire");
         }
     }

@@ -22,6 +22,7 @@ use keyraft_federation::{
     saml::{LoginParameters, ResponseExpectations, SamlProviderSettings, is_saml},
     upstream::{AuthorizationExchange, AuthorizationRequest, Callback, UpstreamError},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{IdentityProvider, PageError, organization::self_service::TestLogin};
 use keyraft_web::{Fields, Locales, Messages, extract::query_value, page::redirect};
 use keyraft_wire::saml::{Error as SamlError, binding::ReceivedMessage};
@@ -48,7 +49,7 @@ pub(crate) async fn start(
     let Some(open) = OpenTest::find(&req, &alias, &req.query) else {
         return view::error_at(&req, StatusCode::BAD_REQUEST, PageError::ExpiredActionTokenNoSession);
     };
-    match Box::pin(open.depart(&login, &req)).await {
+    match open.depart(&login, &req).await {
         Ok(response) => response,
         Err(reason) => open.finish(&login, &req, Err(reason)).await,
     }
@@ -66,6 +67,7 @@ impl OpenTest {
         is_named.then(|| Self { provider: IdentityProvider { alias: alias.to_owned(), ..draft }, test })
     }
 
+    #[boxed_future]
     async fn depart(&self, login: &Login, req: &BrowserRequest) -> Result<Response, String> {
         let pending = Pending::of_test(&self.test);
         let endpoint = &saml::endpoint(req, &self.provider.alias, None);
@@ -91,6 +93,7 @@ impl OpenTest {
     }
 
     /// Verifies the provider's answer, and stores the outcome. `message` is the answer as a SAML message.
+    #[boxed_future]
     pub(super) async fn conclude(
         &self,
         login: &Login,
@@ -99,12 +102,12 @@ impl OpenTest {
         message: Result<Option<ReceivedMessage>, SamlError>,
     ) -> Response {
         let identity = if is_saml(&self.provider) {
-            match Box::pin(self.verify_saml(login, req, answer, message)).await {
+            match self.verify_saml(login, req, answer, message).await {
                 Ok(identity) => identity,
                 Err(error) => return view::unavailable_without_realm(&req.headers, req.origin.at, &error),
             }
         } else {
-            Box::pin(self.redeem(login, req, answer)).await
+            self.redeem(login, req, answer).await
         };
         let confined = identity.and_then(|identity| {
             customer::confine_to(&req.realm, &self.test.organization, identity)
@@ -113,6 +116,7 @@ impl OpenTest {
         self.finish(login, req, confined.map(|identity| identity.username)).await
     }
 
+    #[boxed_future]
     async fn redeem(
         &self,
         login: &Login,
@@ -134,6 +138,7 @@ impl OpenTest {
         identity.await.map_err(|error: UpstreamError| error.to_string())
     }
 
+    #[boxed_future]
     async fn verify_saml(
         &self,
         login: &Login,

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{
     Core, RealmView, UserRecord,
     services::hooks::{self, HookCall, payload},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, EventError, HookKind};
 use keyraft_web::RequestOrigin;
 use serde::{Deserialize, Serialize};
@@ -71,12 +71,9 @@ pub(crate) struct Denial {
 
 impl HookQuestion<'_> {
     /// Asks the hooks in turn, until one does not allow the login.
-    pub fn check_login<'a>(
-        &'a self,
-        core: &'a Core,
-        hooks: &'a [String],
-    ) -> BoxFuture<'a, Option<StepRejection>> {
-        Box::pin(async move { Some(self.ask(core, "login.check", hooks).await?.rejection) })
+    #[boxed_future]
+    pub async fn check_login(&self, core: &Core, hooks: &[String]) -> Option<StepRejection> {
+        Some(self.ask(core, "login.check", hooks).await?.rejection)
     }
 
     /// Asks the hooks in turn, until one does not allow the registration.

@@ -5,12 +5,12 @@ pub mod input;
 
 use std::collections::BTreeMap;
 
-use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{
     Core, Error, RealmView, UserRecord,
     services::scripts::{self, ScriptSubject},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Attributes, Client, EventError, FlowId, RefusalReason,
     script::{
@@ -80,35 +80,31 @@ pub struct ScriptLogin<'a> {
     pub request: Option<ScriptHttpRequest>,
 }
 
-impl<'a> ScriptLogin<'a> {
+impl ScriptLogin<'_> {
     /// Runs a step's script and applies its changes, after which the caller reads the user again. Unless the login is
     /// rejected, `state` then has the step's verdict.
-    pub fn run(
+    #[boxed_future]
+    pub async fn run(
         self,
-        core: &'a Core,
-        step: &'a PendingScript,
-        state: &'a mut ScriptState,
-    ) -> BoxFuture<'a, Result<Option<StepRejection>, Error>> {
-        Box::pin(async move {
-            let script = self.realm.scripts.find(ScriptKind::Authenticator, &step.provider);
-            let script =
-                script.ok_or_else(|| Error::Internal(format!("{} is not deployed", step.provider)))?;
-            let passes = match self.verdict(core, script, step, state).await? {
-                Ok(ScriptVerdict::Allow) => true,
-                Ok(ScriptVerdict::Attempted) => false,
-                // As in Keycloak, a failure without a page of its own leads to the next alternative.
-                Ok(ScriptVerdict::Failure { message: None, status: None, .. }) if step.has_alternatives => {
-                    false
-                }
-                Ok(ScriptVerdict::Failure { error, message, status }) => {
-                    return Ok(Some(refused(script, &error, message.as_deref(), status)));
-                }
-                Ok(ScriptVerdict::Deny) => return Ok(Some(refused(script, "ACCESS_DENIED", None, None))),
-                Err(failure) => return Ok(Some(failed(&failure))),
-            };
-            state.verdicts.insert(step.execution.clone(), (step.has_user, passes));
-            Ok(None)
-        })
+        core: &Core,
+        step: &PendingScript,
+        state: &mut ScriptState,
+    ) -> Result<Option<StepRejection>, Error> {
+        let script = self.realm.scripts.find(ScriptKind::Authenticator, &step.provider);
+        let script = script.ok_or_else(|| Error::Internal(format!("{} is not deployed", step.provider)))?;
+        let passes = match self.verdict(core, script, step, state).await? {
+            Ok(ScriptVerdict::Allow) => true,
+            Ok(ScriptVerdict::Attempted) => false,
+            // As in Keycloak, a failure without a page of its own leads to the next alternative.
+            Ok(ScriptVerdict::Failure { message: None, status: None, .. }) if step.has_alternatives => false,
+            Ok(ScriptVerdict::Failure { error, message, status }) => {
+                return Ok(Some(refused(script, &error, message.as_deref(), status)));
+            }
+            Ok(ScriptVerdict::Deny) => return Ok(Some(refused(script, "ACCESS_DENIED", None, None))),
+            Err(failure) => return Ok(Some(failed(&failure))),
+        };
+        state.verdicts.insert(step.execution.clone(), (step.has_user, passes));
+        Ok(None)
     }
 
     async fn verdict(

@@ -3,6 +3,7 @@
 use axum::response::Response;
 use futures::future::BoxFuture;
 use http::StatusCode;
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventError, EventType, PageError};
 use keyraft_web::page::redirect;
 
@@ -77,6 +78,7 @@ impl AuthContext {
     }
 
     /// Creates the context of a login in a new tab, without running a step.
+    #[boxed_future]
     pub(crate) async fn in_new_tab(
         login: Login,
         browser: BrowserContext,

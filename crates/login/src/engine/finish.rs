@@ -156,7 +156,7 @@ impl AuthContext {
         if self.auth_session.user.is_none() {
             (self.user, self.credentials) = (None, None);
         }
-        Box::pin(self.next()).await
+        self.next().await
     }
 
     fn start(
@@ -236,7 +236,7 @@ impl AuthContext {
         // The consent page has already settled the attempt; this command consumes no OTP.
         self.attempt.settle(sessions).await?;
         let is_counted = self.resets_failures(user).await? && self.browser.realm.brute_force_protected;
-        Box::pin(sessions.approve_device(user, step.clone(), user_code, is_counted)).await
+        sessions.approve_device(user, step.clone(), user_code, is_counted).await
     }
 
     /// Whether this login resets the user's failure count. Single sign-on, a passkey and an identity provider say

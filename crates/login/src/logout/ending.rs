@@ -12,6 +12,7 @@ use keyraft_core::{
     broker::{UpstreamVisit, is_brokered},
 };
 use keyraft_crypto::random;
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, ClientUuid, Event, EventType};
 use keyraft_realm::client_policies::{PolicyContext, PolicyEffects, PolicyEvent};
 use keyraft_web::{CookieJar, Fields};
@@ -71,6 +72,7 @@ impl<'a> Logout<'a> {
     ///
     /// Only the session's own browser (`is_own`) makes visits: their messages hold the user's names at other parties,
     /// which must not reach a client that calls without a browser.
+    #[boxed_future]
     pub async fn end(
         self,
         sequence: &mut Sequence,
@@ -97,8 +99,7 @@ impl<'a> Logout<'a> {
         let realm = &*self.req.realm;
         let issuer = self.req.issuer.as_str();
         let ended =
-            Box::pin(end_except(self.core(), realm, issuer, &session.sid, SessionKind::Online, informed))
-                .await?;
+            end_except(self.core(), realm, issuer, &session.sid, SessionKind::Online, informed).await?;
         let Some(ended) = ended.into_iter().next() else { return Ok(None) };
         for one in channels {
             match one.channel {
@@ -184,8 +185,7 @@ impl<'a> Logout<'a> {
         };
         let realm = &*self.req.realm;
         let issuer = self.req.issuer.as_str();
-        let visit =
-            Box::pin(self.core().continue_logout_upstream(realm, issuer, ended, initiating, &state)).await;
+        let visit = self.core().continue_logout_upstream(realm, issuer, ended, initiating, &state).await;
         let Some(visit) = visit else { return Ok(()) };
         let is_url = matches!(visit, UpstreamVisit::Url(_));
         if is_own || (is_url && sequence.is_by_link()) {

@@ -4,6 +4,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use keyraft_core::{ClientView, Error};
 use keyraft_crypto::seal::KeyPurpose;
+use keyraft_macros::boxed_future;
 use keyraft_model::{HasSettings as _, UnixMs, client_attribute};
 use keyraft_web::{Frame, Page, layout::Link, page::redirect};
 use keyraft_wire::oauth::redirect_uri;
@@ -39,6 +40,7 @@ impl Remainder {
 
 impl Logout<'_> {
     /// Continues the logout whose `state` an OpenID Connect provider has returned; `None` if there is no such logout.
+    #[boxed_future]
     pub async fn resume_with_state(self, state: &str) -> Result<Option<Response>, Error> {
         let Some(remainder) = Remainder::open(self, state) else {
             return self.resume(state, &AwaitedParty::OpenIdProvider, true).await;

@@ -10,6 +10,7 @@ use axum::{
 use http::StatusCode;
 use keyraft_core::{Error, broker::UpstreamVisit};
 use keyraft_crypto::random;
+use keyraft_macros::boxed_future;
 use keyraft_model::{ClientUuid, DurationMs, EntityKind, PageError};
 use keyraft_web::{
     Cookie, Frame, Page,
@@ -40,10 +41,11 @@ impl Logout<'_> {
     ///
     /// # Errors
     /// The initiator cannot be answered.
+    #[boxed_future]
     pub async fn start(self, mut sequence: Sequence) -> Result<Response, Error> {
         let frames = std::mem::take(&mut sequence.frames);
         if frames.is_empty() {
-            return Box::pin(self.advance(sequence)).await;
+            return self.advance(sequence).await;
         }
         let next = match (&sequence.initiator, &sequence.upstream, sequence.visits.is_empty()) {
             (LogoutInitiator::Link { next, .. }, None, true) => next.clone(),
@@ -52,7 +54,7 @@ impl Logout<'_> {
                 let key = random::base64url(24);
                 if let Err(error) = self.wait(&key, AwaitedParty::Frames, &sequence).await {
                     leave_out(&mut sequence, &error);
-                    return Box::pin(self.advance(sequence)).await;
+                    return self.advance(sequence).await;
                 }
                 Some(format!("{}/login-actions/{ENDPOINT}?key={key}", self.req.issuer))
             }
@@ -69,6 +71,7 @@ impl Logout<'_> {
     ///
     /// # Errors
     /// [`Error::Unavailable`]; the initiator cannot be answered.
+    #[boxed_future]
     pub async fn resume(
         self,
         key: &str,
@@ -91,9 +94,10 @@ impl Logout<'_> {
             return Ok(None);
         }
         sequence.is_partial |= !has_succeeded;
-        Box::pin(self.advance(sequence)).await.map(Some)
+        self.advance(sequence).await.map(Some)
     }
 
+    #[boxed_future]
     async fn advance(self, mut sequence: Sequence) -> Result<Response, Error> {
         while let Some((client, state)) = sequence.visits.pop_front() {
             match self.visit_client(&mut sequence, client, &state).await {

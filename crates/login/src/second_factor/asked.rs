@@ -1,7 +1,7 @@
 //! Finds the factors that the flows in use ask of a user. A password alone must not get around them on another path.
 
-use futures::future::BoxFuture;
 use keyraft_core::{Core, Error, RealmView, UserRecord, auth::challenge::ChallengeRecipient};
+use keyraft_macros::boxed_future;
 use keyraft_realm::{client_policies, flows::providers::EMAIL_FACTOR};
 
 use crate::flow::{
@@ -10,16 +10,15 @@ use crate::flow::{
 };
 
 /// Returns the factors that a flow in use asks of a user who holds credentials of these types. It reads the database.
-pub(super) fn asked_factors<'a>(
-    core: &'a Core,
-    realm: &'a RealmView,
-    user: &'a UserRecord,
-    held: &'a [&'a str],
-) -> BoxFuture<'a, Result<Vec<&'static str>, Error>> {
-    Box::pin(async move {
-        let flows = flows_in_use(core, realm).await?;
-        asked_by(&flows, core, realm, user, held).await
-    })
+#[boxed_future]
+pub(super) async fn asked_factors(
+    core: &Core,
+    realm: &RealmView,
+    user: &UserRecord,
+    held: &[&str],
+) -> Result<Vec<&'static str>, Error> {
+    let flows = flows_in_use(core, realm).await?;
+    asked_by(&flows, core, realm, user, held).await
 }
 
 /// Returns the aliases of the flows that the realm, a client or a client policy selects.

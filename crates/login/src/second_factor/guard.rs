@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{Core, Error, RealmView, UserRecord, auth::second_factor::CREDENTIALS};
+use keyraft_macros::boxed_future;
 use keyraft_model::{EntityKind, HasSettings as _, UnixMs, realm_attribute::SECOND_FACTOR_ENROL_BY_EMAIL};
 use keyraft_realm::flows::providers::EMAIL_FACTOR;
 
@@ -64,20 +65,21 @@ pub async fn needs_step_up(
 /// Like [`needs_step_up`] for a login whose flow has succeeded. Its credentials and levels count, although its session
 /// has not noted them yet: a user who has lost one second factor steps up with another.
 pub(crate) async fn login_needs_step_up(cx: &AuthContext, kind: &str) -> Result<bool, Error> {
-    Box::pin(Guard::of_login(cx)?.refuses(kind)).await
+    Guard::of_login(cx)?.refuses(kind).await
 }
 
 /// Whether verifying one of the user's factors is all that this login needs in order to change a credential of this type.
 pub(super) async fn login_needs_factor(cx: &AuthContext, kind: &str) -> Result<bool, Error> {
-    Ok(Box::pin(Guard::of_login(cx)?.missing_for(kind)).await? == Some(Missing::Factor))
+    Ok(Guard::of_login(cx)?.missing_for(kind).await? == Some(Missing::Factor))
 }
 
 /// Whether this login must step up before it adds a credential of type `kind`. The credentials must be loaded.
 ///
 /// The first credential of a type is guarded by those of the other types: otherwise a password would be enough to
 /// generate recovery codes and enter one in place of the user's OTP.
+#[boxed_future]
 pub(crate) async fn needs_step_up_to_enrol(cx: &AuthContext, kind: &str) -> Result<bool, Error> {
-    match Box::pin(Guard::of_login(cx)?.missing_for(kind)).await? {
+    match Guard::of_login(cx)?.missing_for(kind).await? {
         None => return Ok(false),
         Some(Missing::EnrolmentLink) => return Ok(true),
         Some(Missing::Level | Missing::Factor) => {}
@@ -110,10 +112,12 @@ impl<'a> Guard<'a> {
         })
     }
 
+    #[boxed_future]
     async fn refuses(&self, kind: &str) -> Result<bool, Error> {
         Ok(self.missing_for(kind).await?.is_some())
     }
 
+    #[boxed_future]
     async fn missing_for(&self, kind: &str) -> Result<Option<Missing>, Error> {
         let Self { core, realm, user, .. } = *self;
         if !GUARDED.contains(&kind) || self.proofs.contains(&kind) {

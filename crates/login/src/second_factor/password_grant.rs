@@ -1,7 +1,7 @@
 //! Finds the users for whom the password grant would be a way around a second factor that it cannot verify.
 
-use futures::future::BoxFuture;
 use keyraft_core::{Core, Error, RealmView, UserRecord, auth::second_factor::has_step_for};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     HasSettings as _,
     credential_type::{SMS, WEBAUTHN},
@@ -13,25 +13,24 @@ use super::asked::{demands_of, flows_in_use};
 use crate::flow::dry_run::Demands;
 
 /// Whether a flow in use asks a user with credentials of these types for a factor that the password grant cannot verify.
-pub fn password_grant_skips_factor<'a>(
-    core: &'a Core,
-    realm: &'a RealmView,
-    user: &'a UserRecord,
-    held: &'a [&'a str],
-) -> BoxFuture<'a, Result<bool, Error>> {
-    Box::pin(async move {
-        let factors = unverifiable_factors(realm, user, held);
-        if factors.is_empty() {
-            return Ok(false);
-        }
-        // Only the database knows which flows clients use. A user whom no flow asks must not depend on it.
-        let all: Vec<String> = realm.flows.iter().map(|flow| flow.alias.clone()).collect();
-        if !asks_for_any(&demands_of(&all, core, realm, user, held).await?, &factors) {
-            return Ok(false);
-        }
-        let in_use = flows_in_use(core, realm).await?;
-        Ok(asks_for_any(&demands_of(&in_use, core, realm, user, held).await?, &factors))
-    })
+#[boxed_future]
+pub async fn password_grant_skips_factor(
+    core: &Core,
+    realm: &RealmView,
+    user: &UserRecord,
+    held: &[&str],
+) -> Result<bool, Error> {
+    let factors = unverifiable_factors(realm, user, held);
+    if factors.is_empty() {
+        return Ok(false);
+    }
+    // Only the database knows which flows clients use. A user whom no flow asks must not depend on it.
+    let all: Vec<String> = realm.flows.iter().map(|flow| flow.alias.clone()).collect();
+    if !asks_for_any(&demands_of(&all, core, realm, user, held).await?, &factors) {
+        return Ok(false);
+    }
+    let in_use = flows_in_use(core, realm).await?;
+    Ok(asks_for_any(&demands_of(&in_use, core, realm, user, held).await?, &factors))
 }
 
 /// Returns the user's factors that count here. A passkey replaces the password and recovery codes replace another

@@ -10,6 +10,7 @@ use keyraft_core::{
         second_factor::{self, CREDENTIALS},
     },
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     FlowId,
     credential_type::{OTP, PASSWORD, RECOVERY_CODES, SMS, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
@@ -50,6 +51,7 @@ const USER_VERIFIED: &str = "uv";
 
 impl AuthContext {
     /// Returns the step that follows a successful flow. The credentials must be loaded.
+    #[boxed_future]
     pub(crate) async fn second_factor_step(&mut self) -> Result<Result<NextStep, FlowFailure>, Error> {
         // A link to an unproven address may have reached another person than the account's holder.
         if self.handover_by_link().await? == Some(Handover::NeedsFactor) {

@@ -3,6 +3,7 @@
 //! A realm can have thousands of them, so each check searches only among the users whom the change can affect.
 
 use keyraft_core::{Error, RealmView, UserRecord, broker::customer, identity::actor::Actor};
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, IdentityProvider, OrganizationId, organization::self_service::api_clients};
 use keyraft_store::organizations::{self, Among};
 
@@ -11,6 +12,7 @@ use crate::Administration;
 
 impl Administration<'_> {
     /// Checks that a change affects no administrator of an organization whom the actor may not control.
+    #[boxed_future]
     pub(super) async fn require_control_of_administrators(
         &self,
         actor: &Actor,
@@ -35,6 +37,7 @@ impl Administration<'_> {
     /// Checks a change of a customer's provider, or of the settings that wait to replace it.
     ///
     /// Prevents account takeover: such a provider signs in a managed member who is not linked to it yet.
+    #[boxed_future]
     pub(super) async fn require_control_of_customers_provider(
         &self,
         actor: &Actor,
@@ -53,6 +56,7 @@ impl Administration<'_> {
     /// Checks a change of a client that the realm lists for the organization API.
     ///
     /// Prevents privilege escalation: a new redirect URI would send an administrator's token to the caller.
+    #[boxed_future]
     pub(super) async fn require_control_of_api_client(
         &self,
         actor: &Actor,

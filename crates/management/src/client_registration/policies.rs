@@ -143,7 +143,7 @@ async fn check_url_name(
     let wanted = client.attributes.as_ref().and_then(|attributes| attributes.0.get(key)?.as_deref());
     let kept = current.and_then(|current| current.attribute(key));
     if let Some(name) = wanted.filter(|name| !name.is_empty() && wanted != kept)
-        && Box::pin(core.saml_client_with(realm, key, name)).await?.is_some()
+        && core.saml_client_with(realm, key, name).await?.is_some()
     {
         return Err(super::invalid_metadata("IdP-initiated SSO URL name in use"));
     }

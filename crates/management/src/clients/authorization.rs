@@ -12,6 +12,7 @@ use keyraft_core::{
         fine_grained::schema,
     },
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, OperationType, RealmId, ResourceType, Role, RoleId};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -86,6 +87,7 @@ impl Switch {
     }
 
     /// Creates or deletes the resource server of a client that has been written, with its service account.
+    #[boxed_future]
     pub(super) async fn write(
         self,
         tx: &Tx,

@@ -14,7 +14,7 @@ use keyraft_core::{
     services::jobs::Job,
 };
 use keyraft_crypto::random;
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{
     Client, ClientUuid, Conflict, DurationMs, EntityKind, OperationType, ResourceType, Role, RoleId, UnixMs,
     user::UserGrant,
@@ -69,12 +69,13 @@ fn require_every_permission(actor: &Actor, realm: &RealmView) -> Result<(), Erro
 #[checked_operations]
 impl Administration<'_> {
     /// Reads everything that the deletion of a client removes, except for sessions, consents and permission tickets.
+    #[boxed_future]
     pub(super) async fn copy_of(&self, realm: &RealmView, view: &ClientView) -> Result<DeletedClient, Error> {
         let id = &view.client.id;
         let with_settings = self.store.read(async |tx| {
             let mut client = view.client.clone();
-            Box::pin(settings::attach_to(&tx, realm, &mut client)).await?;
-            Box::pin(resolved_names(&tx, realm, &view.client)).await.map(|named| (client, named))
+            settings::attach_to(&tx, realm, &mut client).await?;
+            resolved_names(&tx, realm, &view.client).await.map(|named| (client, named))
         });
         let (client, named) = with_settings.await?;
         let mut room = i64::from(MAX_USER_MAPPINGS) + 1;
@@ -176,7 +177,7 @@ impl Administration<'_> {
             if !deleted::delete(&tx, &realm.id, id).await? {
                 return Err(Error::NotFound(EntityKind::Client));
             }
-            Box::pin(insert(&tx, actor, realm, copy, client, now)).await
+            insert(&tx, actor, realm, copy, client, now).await
         });
         let mut warnings = written.await.map_err(|error| taken(error, Conflict::ClientRow, name))?;
         self.publish_keys_for(realm, client).await;
@@ -212,7 +213,7 @@ impl Administration<'_> {
         if scopes_of(client).any(|id| realm.scopes.get(id).is_none()) {
             return Ok(Some("a client scope".to_owned()));
         }
-        let now = self.store.read(async |tx| Box::pin(resolved_names(&tx, realm, client)).await).await?;
+        let now = self.store.read(async |tx| resolved_names(&tx, realm, client).await).await?;
         Ok(copy.named.iter().find(|(what, ids)| now.get(*what) != Some(ids)).map(|(what, _)| what.clone()))
     }
 }
@@ -247,6 +248,7 @@ fn disabled_and_without_tokens(realm: &RealmView, copy: &DeletedClient) -> Clien
 }
 
 /// Writes a restored client and its relations to what still exists. Returns the warnings about its resource server.
+#[boxed_future]
 async fn insert(
     tx: &Tx,
     actor: &Actor,

@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use keyraft_core::{
-    Core, Error, RealmView, RolesOf, UserRecord,
-    directory::groups::MembershipEdit,
-    identity::{actor::Actor, audit::Audit},
+    Core, Error, RealmView, RolesOf, UserRecord, directory::groups::MembershipEdit, identity::audit::Audit,
     services::jobs::Job,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     DurationMs, OperationType, ResourceType, UnixMs, UserId,
     user::{Blocker, GrantEnd, UserGrant, UserInvitation},
@@ -41,7 +40,7 @@ pub fn job() -> Job {
 async fn round(core: Core) -> Result<(), Error> {
     let now = core.now().await?;
     for entry in end_dates::due(&core.store, now, BATCH).await? {
-        let next = Box::pin(core.admin().settle(&entry, now)).await.unwrap_or_else(|error| {
+        let next = core.admin().settle(&entry, now).await.unwrap_or_else(|error| {
             tracing::warn!(%error, realm = %entry.realm, user = %entry.user, "failed to delete access that has ended; will retry");
             Some(now.plus(RETRY))
         });
@@ -53,6 +52,7 @@ async fn round(core: Core) -> Result<(), Error> {
 
 impl Administration<'_> {
     /// Does what is due for a user, and returns when the next thing is.
+    #[boxed_future]
     async fn settle(&self, entry: &DueUser, now: UnixMs) -> Result<Option<UnixMs>, Error> {
         let Some(realm) = self.realm_by_id(&entry.realm).await? else { return Ok(None) };
         let id = &entry.user;
@@ -74,7 +74,7 @@ impl Administration<'_> {
         }
         let mut retry = None;
         for end in record.grant_ends.iter().filter(|end| end.until <= now) {
-            if let Err(error) = Box::pin(self.end_grant(&realm, &record, end)).await {
+            if let Err(error) = self.end_grant(&realm, &record, end).await {
                 tracing::warn!(%error, realm = realm.name, user = %id, "failed to delete a role or membership that has ended; will retry");
                 retry = Some(now.plus(RETRY));
             }
@@ -83,13 +83,14 @@ impl Administration<'_> {
     }
 
     /// Stores the block of an account whose end date has passed, and ends its sessions.
+    #[boxed_future]
     pub(crate) async fn end_account_if_due(&self, realm: &RealmView, id: &UserId) -> Result<(), Error> {
         let now = self.now().await?;
         let Some(found) = users::find(&self.store, &realm.id, id).await? else { return Ok(()) };
         let Some(until) = found.value.end_date().filter(|until| *until <= now) else { return Ok(()) };
         // First, because nothing would be due after a failure between the two. No session can start meanwhile.
         let disabling = Disabling { by: Blocker::EndDate, ends_all_sessions: true };
-        Box::pin(self.finish_disabling(&Actor::system(), realm, id, disabling)).await?;
+        self.finish_disabling(&self.system_actor(), realm, id, disabling).await?;
         let audit = self.importer(realm).await?.audit_user(realm, OperationType::Update, id, "");
         let audit = caused_by(audit.verbatim(|| json!({"enabled": false})), until);
         self.write_audited(&audit, async |tx| {
@@ -104,10 +105,11 @@ impl Administration<'_> {
     }
 
     /// Deletes a role mapping or membership, unless it has got another end date meanwhile.
+    #[boxed_future]
     async fn end_grant(&self, realm: &RealmView, record: &UserRecord, end: &GrantEnd) -> Result<(), Error> {
         let id = &record.user.id;
         // If the directory keeps it, the row and its end date must stay, or a sync would grant it for good.
-        self.change_directory_grant(&Actor::system(), realm, record, &end.grant, MembershipEdit::Remove)
+        self.change_directory_grant(&self.system_actor(), realm, record, &end.grant, MembershipEdit::Remove)
             .await?;
         let actor = self.importer(realm).await?;
         let audit = match &end.grant {

@@ -2,13 +2,12 @@
 
 use std::{cmp::Reverse, collections::HashSet};
 
-use futures::future::BoxFuture;
 use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, AdminResource},
     services::events::refusals::{MAX_FOUND, Query, RefusalSearchTerm, reduce},
 };
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{Event, RealmId, UnixMs, User, text};
 use keyraft_realm::admin_roles::{MASTER, Permission};
 use keyraft_store::events::{self, EventCursor, EventFilter};
@@ -64,46 +63,45 @@ pub struct Refusals {
 #[checked_operations]
 impl Administration<'_> {
     /// Finds the refusals of a realm. In `master`, an error id also finds an error page that belongs to no realm.
-    pub fn find_refusals<'a>(
-        &'a self,
-        actor: &'a Actor,
-        realm: &'a RealmView,
-        search: RefusalSearch<'a>,
-    ) -> BoxFuture<'a, Result<Refusals, Error>> {
-        Box::pin(async move {
-            actor.require(realm, Permission::ViewRefusals, AdminResource::Realm)?;
-            let query = Query {
-                realm: Some(realm.id.clone()),
-                now: self.cluster.local_view().now(),
-                client_id: search.client_id.map(str::to_owned),
-                terms: search.terms(actor.has(Permission::ViewUsers)),
+    #[boxed_future]
+    pub async fn find_refusals(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        search: RefusalSearch<'_>,
+    ) -> Result<Refusals, Error> {
+        actor.require(realm, Permission::ViewRefusals, AdminResource::Realm)?;
+        let query = Query {
+            realm: Some(realm.id.clone()),
+            now: self.cluster.local_view().now(),
+            client_id: search.client_id.map(str::to_owned),
+            terms: search.terms(actor.has(Permission::ViewUsers)),
+        };
+        let mut refusals = self.gather_refusals(&query).await;
+        if let Some(id) = search.error_id.filter(|_| refusals.found.is_empty()) {
+            let anywhere = Query {
+                realm: None,
+                terms: vec![RefusalSearchTerm::ErrorId(id.to_owned())],
+                ..query.clone()
             };
-            let mut refusals = self.gather_refusals(&query).await;
-            if let Some(id) = search.error_id.filter(|_| refusals.found.is_empty()) {
-                let anywhere = Query {
-                    realm: None,
-                    terms: vec![RefusalSearchTerm::ErrorId(id.to_owned())],
-                    ..query.clone()
-                };
-                // Prevents reading across realms: of another realm's refusal, at most the realm is disclosed.
-                for refusal in self.gather_refusals(&anywhere).await.found {
-                    if refusal.realm_id.is_empty() {
-                        refusals.found.extend((realm.name == MASTER).then_some(refusal));
-                    } else if actor.privileges().allows(&refusal.realm_id, Permission::ViewEvents) {
-                        refusals.other_realm = Some(refusal.realm_id);
-                    }
+            // Prevents reading across realms: of another realm's refusal, at most the realm is disclosed.
+            for refusal in self.gather_refusals(&anywhere).await.found {
+                if refusal.realm_id.is_empty() {
+                    refusals.found.extend((realm.name == MASTER).then_some(refusal));
+                } else if actor.privileges().allows(&refusal.realm_id, Permission::ViewEvents) {
+                    refusals.other_realm = Some(refusal.realm_id);
                 }
             }
-            if search.includes_stored {
-                refusals.has_unread_events = match self.add_stored(realm, &query, &mut refusals.found).await {
-                    Err(Error::Unavailable(_)) => true,
-                    other => other?,
-                };
-            }
-            refusals.found.sort_by_key(|refusal| Reverse(refusal.time));
-            refusals.found.truncate(MAX_FOUND);
-            Ok(refusals)
-        })
+        }
+        if search.includes_stored {
+            refusals.has_unread_events = match self.add_stored(realm, &query, &mut refusals.found).await {
+                Err(Error::Unavailable(_)) => true,
+                other => other?,
+            };
+        }
+        refusals.found.sort_by_key(|refusal| Reverse(refusal.time));
+        refusals.found.truncate(MAX_FOUND);
+        Ok(refusals)
     }
 
     /// Searches the memory of every node.

@@ -9,7 +9,7 @@ use keyraft_core::{
         memberships::may_join,
     },
 };
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{Conflict, Group, GroupId, OperationType, ResourceType, User, user::UserGrant};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -90,6 +90,7 @@ impl Administration<'_> {
     /// # Errors
     /// [`Error::Denied`], also if the group grants permissions that the caller lacks. For an organization's group,
     /// [`Error::Invalid`] if the user is not in the organization, and [`Error::Conflict`] (`group member`).
+    #[boxed_future]
     pub async fn join_group(
         &self,
         actor: &Actor,
@@ -190,7 +191,7 @@ impl Administration<'_> {
                     require_manager(actor, realm, record, &group.id)?;
                 }
                 require_permissions_of_group(actor, realm, &group.id)?;
-                Box::pin(self.require_control_of_leaver(actor, realm, record, &group.id)).await?;
+                self.require_control_of_leaver(actor, realm, record, &group.id).await?;
                 OperationType::Delete
             };
             let event = self.audit_membership(actor, realm, operation, &record.user, group).await?;
@@ -203,6 +204,7 @@ impl Administration<'_> {
     }
 
     /// Writes checked membership changes to the users' directories, which have no transactions.
+    #[boxed_future]
     pub(crate) async fn change_directory_groups(
         &self,
         actor: &Actor,

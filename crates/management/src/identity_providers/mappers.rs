@@ -209,7 +209,7 @@ impl Administration<'_> {
         let provider =
             mapper.identity_provider_alias.as_deref().and_then(|alias| view.identity_provider(alias));
         match provider {
-            Some(provider) => Box::pin(self.require_control_of_logins(actor, view, &provider)).await,
+            Some(provider) => self.require_control_of_logins(actor, view, &provider).await,
             None => Ok(()),
         }
     }

@@ -8,7 +8,7 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     identity::actor::{Actor, AdminResource},
 };
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{
     Group, GroupId, Organization, User,
     filter::{EntityTimes, Filter, FilterPage, GroupCondition, TextTest, UserCondition},
@@ -46,10 +46,10 @@ impl Administration<'_> {
         filter.check(UserCondition::text_test).map_err(invalid_filter)?;
         let Some(scope) = scope_of(actor, realm) else { return Ok(FilterPage::default()) };
         if federation::has_stores(realm) {
-            Box::pin(self.look_up_names(realm, filter)).await?;
+            self.look_up_names(realm, filter).await?;
         }
         let filter = without_hidden_groups(actor, realm, filter)?;
-        let page = Box::pin(find_users(&self.store, &realm.id, &scope, &filter, first, max)).await?;
+        let page = find_users(&self.store, &realm.id, &scope, &filter, first, max).await?;
         let mut page = page.ok_or_else(|| {
             invalid_filter(format!(
                 "The filter compares the names or attributes of more than {MAX_CANDIDATES} users"
@@ -69,6 +69,7 @@ impl Administration<'_> {
     }
 
     /// Copies the accounts that a filter names, so that a leaver who has never signed in here can be found and disabled.
+    #[boxed_future]
     async fn look_up_names(&self, realm: &RealmView, filter: &Filter<UserCondition>) -> Result<(), Error> {
         let mut names = Vec::new();
         for condition in filter.conditions() {
@@ -108,7 +109,7 @@ impl Administration<'_> {
         for condition in filter.conditions() {
             match condition {
                 GroupCondition::Member(test) => {
-                    memberships.push((test, Box::pin(self.groups_by_member(actor, realm, test)).await?));
+                    memberships.push((test, self.groups_by_member(actor, realm, test).await?));
                 }
                 GroupCondition::Created(_) | GroupCondition::Modified(_) if times.is_empty() => {
                     times = change_times::of_groups(&self.store, &realm.id, &groups).await?;
@@ -135,6 +136,7 @@ impl Administration<'_> {
     }
 
     /// Returns the groups with a direct member whose id passes the test.
+    #[boxed_future]
     async fn groups_by_member(
         &self,
         actor: &Actor,

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use keyraft_core::{Error, RealmView, auth::client_access::OWN_CLIENTS, identity::actor::Actor};
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, ProtocolMapper, script, setting::mapper_config};
 use keyraft_realm::{
     mappers::{blocks_tokens, pairwise},
@@ -54,6 +55,7 @@ pub(crate) fn changes_deciding_mappers(realm: &RealmView, before: &Client, after
 
 impl Administration<'_> {
     /// Checks a change to the mappers of a client or client scope.
+    #[boxed_future]
     pub(super) async fn require_control_of_mappers(
         &self,
         actor: &Actor,

@@ -11,7 +11,7 @@ use keyraft_core::{
     identity::{actor::Actor, audit::Audit},
 };
 use keyraft_crypto::random;
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{
     DurationMs, IdentityProvider, OperationType, Organization, OrganizationId, ProviderEntries,
     organization::{
@@ -182,8 +182,7 @@ impl Administration<'_> {
         let id = &organization.id;
         let alias = self.require_own_provider(actor, view, organization).await?;
         let draft =
-            Box::pin(self.draft(view, organization, &draft_alias(&alias), &base_url(actor, &alias)?, input))
-                .await?;
+            self.draft(view, organization, &draft_alias(&alias), &base_url(actor, &alias)?, input).await?;
         let audit = audit(actor, view, OperationType::Update, id, "single-sign-on")
             .verbatim(|| serde_json::json!(ProviderSettings::of(&draft)))
             .in_organization(actor, view, id, OrganizationEventType::ProviderSaved, issuer(&draft));
@@ -294,13 +293,8 @@ impl Administration<'_> {
             if !actor.may_use(view, id, SelfServicePart::Rules) {
                 return Err(locked());
             }
-            Box::pin(self.set_sign_in_rules(
-                actor,
-                view,
-                organization,
-                SignInRules { provider: None, ..rules },
-            ))
-            .await?;
+            self.set_sign_in_rules(actor, view, organization, SignInRules { provider: None, ..rules })
+                .await?;
         }
         let mut audit = audit(actor, view, OperationType::Delete, id, "single-sign-on");
         if let Some(active) = connected(view, id) {
@@ -319,6 +313,7 @@ impl Administration<'_> {
     }
 
     /// Deletes an organization's own provider with its links, and any settings that wait to replace it.
+    #[boxed_future]
     pub(super) async fn delete_customer_provider(
         &self,
         audit: &Audit,

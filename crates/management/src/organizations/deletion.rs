@@ -43,14 +43,14 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         actor.require(view, Permission::ManageOrganizations, AdminResource::Organization(id))?;
         self.require_managed_members(view, id, actor).await?;
-        Box::pin(self.require_control_of_organization(actor, view, id)).await?;
+        self.require_control_of_organization(actor, view, id).await?;
         let audit = actor.audit(
             view,
             OperationType::Delete,
             ResourceType::Organization,
             format_args!("organizations/{id}"),
         );
-        Box::pin(self.delete_customer_provider(&Audit::default(), view, id)).await?;
+        self.delete_customer_provider(&Audit::default(), view, id).await?;
         let now = self.now().await?;
         let mut next = Some(Step::Dependents(DependentsCursor::default()));
         while let Some(step) = next.take() {

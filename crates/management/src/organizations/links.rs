@@ -146,7 +146,7 @@ impl Administration<'_> {
         change: &(dyn Fn(&mut IdentityProvider) -> Result<(), Error> + Sync),
     ) -> Result<(), Error> {
         // Prevents locking out a more privileged user: a provider signs nobody in while its organizations are disabled.
-        Box::pin(self.require_control_of_linked_users(actor, view, alias)).await?;
+        self.require_control_of_linked_users(actor, view, alias).await?;
         self.change_provider_of(organization, audit, view, alias, &|entries| {
             let mut result = Err(NO_PROVIDER);
             entries.providers.edit(|stored| result = change(stored));

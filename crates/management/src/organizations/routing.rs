@@ -7,7 +7,7 @@ use keyraft_core::{
         audit::Audit,
     },
 };
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{
     Conflict, EntityKind, IdentityProvider, OperationType, Organization, ProviderEntries,
     organization_links::{ANY, AutoMembership, DOMAIN, DomainRoute, OrganizationLink},
@@ -111,7 +111,7 @@ impl Administration<'_> {
         routing: Routing<'_>,
     ) -> Result<(), Error> {
         require_linking(actor, view, &organization.id)?;
-        let of_provider = Box::pin(self.check_routing(actor, view, organization, alias, routing)).await?;
+        let of_provider = self.check_routing(actor, view, organization, alias, routing).await?;
         let audit = audit_linking(actor, view, &organization.id, alias).and(of_provider);
         let link = &|entries: &mut ProviderEntries| routing.apply(actor, view, organization, entries);
         self.change_provider_of(Some(&organization.id), &audit, view, alias, link).await
@@ -129,17 +129,17 @@ impl Administration<'_> {
         provider: HomeProvider<'_>,
         routing: Routing<'_>,
     ) -> Result<Organization, Error> {
-        let (organization, audit) = Box::pin(self.check_new(actor, view, input)).await?;
+        let (organization, audit) = self.check_new(actor, view, input).await?;
         require_linking(actor, view, &organization.id)?;
         let (alias, new, of_provider) = match provider {
             HomeProvider::New(input) => {
-                let new = Box::pin(self.check_new_provider(actor, view, input)).await?;
+                let new = self.check_new_provider(actor, view, input).await?;
                 let recorded = masked(&routing.linked(actor, view, &organization, &new)?)?;
                 let audit = identity_providers::audit_creation(actor, view, &new.alias, &recorded);
                 (new.alias.clone(), Some(new), audit)
             }
             HomeProvider::Stored(alias) => {
-                let audit = Box::pin(self.check_routing(actor, view, &organization, alias, routing)).await?;
+                let audit = self.check_routing(actor, view, &organization, alias, routing).await?;
                 (alias.to_owned(), None, audit)
             }
         };
@@ -167,6 +167,7 @@ impl Administration<'_> {
     }
 
     /// Applies the checks of linking a stored provider and, if its configuration changes, those of updating it.
+    #[boxed_future]
     async fn check_routing(
         &self,
         actor: &Actor,

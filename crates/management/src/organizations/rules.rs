@@ -1,7 +1,7 @@
 //! Changes the rules that an organization sets for its members' logins.
 
 use keyraft_core::{Error, RealmView, UserRecord, broker::customer, identity::actor::Actor};
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{
     OperationType, Organization, OrganizationId,
     organization::{
@@ -102,6 +102,7 @@ pub(crate) fn require_unneeded<'a>(
 #[checked_operations]
 impl Administration<'_> {
     /// Checks the change of an organization's sign-in rules and of its redirect URL, if there is one.
+    #[boxed_future]
     pub(super) async fn check_rules(
         &self,
         actor: &Actor,
@@ -166,6 +167,7 @@ impl Administration<'_> {
     /// # Errors
     /// [`Error::Denied`], also if a member has permissions that the realm's administrator lacks; [`Error::Invalid`] for a
     /// provider that the actor may not require or release.
+    #[boxed_future]
     pub async fn set_sign_in_rules(
         &self,
         actor: &Actor,
@@ -177,7 +179,7 @@ impl Administration<'_> {
         self.require_change(actor, view, id, SelfServicePart::Rules, Permission::ManageOrganizations).await?;
         let mut changed = organization.clone();
         changed.set_sign_in_rules(rules);
-        Box::pin(self.check_rules(actor, view, organization, &changed)).await?;
+        self.check_rules(actor, view, organization, &changed).await?;
         let audit = audit(actor, view, OperationType::Update, id, "sign-in-rules")
             .input(&SignInRulesInput::from(rules))
             .in_organization(actor, view, id, RulesChanged, "");

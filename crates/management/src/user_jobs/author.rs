@@ -11,6 +11,7 @@ use keyraft_core::{
     directory::ReadPurpose,
     identity::actor::{Actor, AdminResource, RequestInfo},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, ClientUuid, RealmId, RoleId, UserId};
 use keyraft_realm::admin_roles::{Permission, Principal};
 use serde::{Deserialize, Serialize};
@@ -104,6 +105,7 @@ impl Author {
     }
 
     /// Returns a person who can still sign in with all their roles, whatever has become of the client that they used.
+    #[boxed_future]
     pub(crate) async fn in_person(&self, core: &Core, target: &RealmView) -> Result<Option<Actor>, Error> {
         let Some(realm) = core.realm_by_id(&self.realm).await? else { return Ok(None) };
         let Some(user) = core.current_user(&realm, &self.user, ReadPurpose::Token).await? else {

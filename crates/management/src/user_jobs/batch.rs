@@ -9,6 +9,7 @@ use keyraft_core::{
     auth::new_user::{NewUser, UserOrigin},
     identity::audit::Audit,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{Credential, OperationType, RealmId, name_forms, text};
 use keyraft_realm::federation;
 use keyraft_store::users::names;
@@ -68,7 +69,7 @@ impl Step<'_> {
         for (position, item) in (position..).zip(items) {
             let row = item.row.as_deref().filter(|row| item.has_free_names && row.problems.is_empty());
             let Some(row) = row else { break };
-            let Ok((user, credentials, audit)) = Box::pin(self.plan(item, row)).await else { break };
+            let Ok((user, credentials, audit)) = self.plan(item, row).await else { break };
             let mut report = Report::new(position, item);
             report.result.outcome = RowOutcome::Created;
             report.result.user_id = Some(item.id.clone());
@@ -85,6 +86,7 @@ impl Step<'_> {
     }
 
     /// Applies the checks of creating a user and of granting their roles, and returns the events of both.
+    #[boxed_future]
     async fn plan(&self, item: &Item, row: &ImportRow) -> Result<(NewUser, Vec<Credential>, Audit), Error> {
         let Self { admin, actor, realm, .. } = self;
         require_known_actions(realm, row.user.required_actions.as_deref().unwrap_or_default())?;

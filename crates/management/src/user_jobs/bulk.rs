@@ -1,6 +1,7 @@
 //! Applies a bulk action to one user.
 
 use keyraft_core::{Error, directory::ReadPurpose, identity::actor::AdminResource};
+use keyraft_macros::boxed_future;
 use keyraft_model::{EntityKind, JsonObject, UserId};
 use keyraft_realm::{admin_roles::Permission, federation};
 
@@ -11,6 +12,7 @@ use super::{
 use crate::users::Disabling;
 
 impl Step<'_> {
+    #[boxed_future]
     pub(super) async fn apply(&self, id: &UserId, report: &mut Report) -> Result<RowOutcome, Error> {
         let Self { admin, actor, realm, job, .. } = self;
         let found = admin.current_user(realm, id, ReadPurpose::Administration).await?;

@@ -6,6 +6,7 @@ use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::boxed_future;
 use keyraft_realm::{
     admin_roles::Permission,
     representation::{group::GroupRepresentation, merge::invalid},
@@ -65,6 +66,7 @@ fn absolute(path: &str) -> String {
 
 impl Step<'_> {
     /// Creates one of the job's new groups. The inner error says why the job must stop.
+    #[boxed_future]
     pub(super) async fn create_group(&self, path: &str) -> Result<Result<(), String>, Error> {
         let Self { admin, actor, realm, .. } = self;
         let create = async {
@@ -72,7 +74,7 @@ impl Step<'_> {
             let parent =
                 if parent.is_empty() { None } else { Some(&crate::users::group_at(realm, parent)?.id) };
             let input = GroupRepresentation { name: Some(name.to_owned()), ..GroupRepresentation::default() };
-            Box::pin(admin.create_group(actor, realm, parent, &input)).await
+            admin.create_group(actor, realm, parent, &input).await
         };
         match create.await {
             Ok(_) => Ok(Ok(())),

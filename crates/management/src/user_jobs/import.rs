@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_core::{Error, UserRecord, directory::ReadPurpose, identity::actor::AdminResource};
+use keyraft_macros::boxed_future;
 use keyraft_model::{ClientUuid, Conflict, EntityKind, Role, UserId};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -35,6 +36,7 @@ impl ImportRow {
 }
 
 impl Step<'_> {
+    #[boxed_future]
     pub(super) async fn import(
         &self,
         item: &Item,
@@ -66,7 +68,7 @@ impl Step<'_> {
             ExistingUserPolicy::Skip => RowOutcome::Skipped,
             ExistingUserPolicy::Update => self.update(&record, row).await.map(|()| RowOutcome::Done)?,
         };
-        Box::pin(self.correct_password(&record, item, existing)).await?;
+        self.correct_password(&record, item, existing).await?;
         Ok(outcome)
     }
 
@@ -116,7 +118,7 @@ impl Step<'_> {
         if self.is_repeated && users::find(&admin.store, &realm.id, id).await?.is_some() {
             return Ok(id.clone());
         }
-        match Box::pin(admin.create_user_with_id(actor, realm, input, id.clone())).await {
+        match admin.create_user_with_id(actor, realm, input, id.clone()).await {
             // The node that lost the lease may still have been writing.
             Err(Error::Conflict { .. }) if users::find(&admin.store, &realm.id, id).await?.is_some() => {
                 Ok(id.clone())
@@ -147,7 +149,7 @@ impl Step<'_> {
             self.patch(record, fields).await?;
         }
         if new_end.is_some() && !self.job.dry_run {
-            Box::pin(self.admin.set_end_date(self.actor, self.realm, record, None, new_end)).await?;
+            self.admin.set_end_date(self.actor, self.realm, record, None, new_end).await?;
         }
         self.join(record, &groups).await?;
         self.grant(record, &roles).await
@@ -193,7 +195,7 @@ impl Step<'_> {
             return Ok(());
         }
         for (list, references) in missing_roles(record, roles) {
-            Box::pin(self.admin.grant_roles(self.actor, self.realm, list, &references)).await?;
+            self.admin.grant_roles(self.actor, self.realm, list, &references).await?;
         }
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! Sorts the passwords of an import, and finds the users whom an earlier import gave a placeholder as their password.
 
 use keyraft_core::{Error, UserRecord, identity::actor::AdminResource};
+use keyraft_macros::boxed_future;
 use keyraft_model::JsonObject;
 use keyraft_realm::{
     admin_roles::Permission,
@@ -92,6 +93,7 @@ pub(super) fn screen(row: &mut ImportRow) -> Option<ListedPassword> {
 impl Step<'_> {
     /// Handles an existing user whose password is the very placeholder or hash text of their row. An update gives them what
     /// a new user would get, and otherwise the row fails, so that the results list them.
+    #[boxed_future]
     pub(super) async fn correct_password(
         &self,
         record: &UserRecord,
@@ -122,7 +124,7 @@ impl Step<'_> {
                 let credentials = ("credentials".to_owned(), json!([hash.to_object()]));
                 self.patch(record, JsonObject::from_iter([credentials])).await
             }
-            None => Box::pin(admin.delete_credential(actor, realm, id, &stored.id)).await,
+            None => admin.delete_credential(actor, realm, id, &stored.id).await,
         }
     }
 }

@@ -4,6 +4,7 @@ use keyraft_core::{
     Error, RealmView, UserRecord, auth::action_tokens::awaits_first_sign_in, identity::actor::Actor,
     services::mail::MailError,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{EntityKind, Group, JsonObject, UnixMs, User};
 use keyraft_realm::representation::merge::invalid;
 use serde_json::{Value, json};
@@ -57,13 +58,13 @@ impl Step<'_> {
                 JobAction::Import { invitation: Some(invitation), .. } | JobAction::Invite(invitation),
                 _,
                 Some(result),
-            ) => Box::pin(self.resume(result, invitation, &mut report)).await,
+            ) => self.resume(result, invitation, &mut report).await,
             (JobAction::Import { existing, invitation }, Some(row), _) => {
                 let checked = self.without_new_groups(row);
                 let row = checked.as_ref().unwrap_or(row);
-                Box::pin(self.import(item, row, *existing, invitation.as_ref(), &mut report)).await
+                self.import(item, row, *existing, invitation.as_ref(), &mut report).await
             }
-            _ => Box::pin(self.apply(&item.id, &mut report)).await,
+            _ => self.apply(&item.id, &mut report).await,
         };
         self.conclude(outcome, report)
     }
@@ -79,7 +80,7 @@ impl Step<'_> {
         let if_sent = RowResult { outcome, problems: Vec::new(), ..failed };
 
         let mut report = Report::of(if_sent.clone());
-        let outcome = Box::pin(self.resume(&if_sent, invitation, &mut report)).await;
+        let outcome = self.resume(&if_sent, invitation, &mut report).await;
         self.conclude(outcome, report)
     }
 
@@ -98,6 +99,7 @@ impl Step<'_> {
     }
 
     /// Sends the invitation of a row whose other steps are done.
+    #[boxed_future]
     async fn resume(
         &self,
         result: &RowResult,
@@ -127,7 +129,7 @@ impl Step<'_> {
         if self.job.dry_run {
             admin.check_user_patch(actor, realm, record, &UserPatch(fields)).await
         } else {
-            Box::pin(admin.patch_user(actor, realm, record, &UserPatch(fields))).await
+            admin.patch_user(actor, realm, record, &UserPatch(fields)).await
         }
     }
 
@@ -142,7 +144,7 @@ impl Step<'_> {
     pub(super) async fn join(&self, record: &UserRecord, groups: &[&Group]) -> Result<(), Error> {
         for group in groups {
             if !self.job.dry_run && !record.groups.contains(&group.id) {
-                Box::pin(self.admin.join_group(self.actor, self.realm, record, group)).await?;
+                self.admin.join_group(self.actor, self.realm, record, group).await?;
             }
         }
         Ok(())
@@ -183,11 +185,11 @@ impl Step<'_> {
             && actor.has_all_permissions_of_user(realm, record)
             && input.lifespan().is_ok();
         let sent = if is_welcome {
-            Box::pin(admin.invite_new_user(actor, realm, record, &input, &emails)).await?
+            admin.invite_new_user(actor, realm, record, &input, &emails).await?
         } else {
             let options = LinkOptions { lifespan, ..LinkOptions::default() };
             let action = LinkAction::Execute(actions);
-            Box::pin(admin.send_action_email(actor, realm, record, action, &options, &emails)).await?
+            admin.send_action_email(actor, realm, record, action, &options, &emails).await?
         };
         if let Err(MailError::Deferred(until)) = sent
             && self.may_defer

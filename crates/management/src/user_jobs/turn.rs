@@ -15,6 +15,7 @@ use keyraft_core::{
     auth::new_user::{NewUser, UserOrigin},
     services::{mail::next_attempt_at_mailbox, throttle},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{DurationMs, EntityKind, UnixMs};
 use keyraft_realm::federation;
 use keyraft_store::{
@@ -285,7 +286,7 @@ impl Turn {
                 }
             }
             let saved = if let Some(index) = deferred_row {
-                Box::pin(self.repeat_invitation(&step, index)).await?
+                self.repeat_invitation(&step, index).await?
             } else if let Some(batch) = step.batch(self.position(), &items).await {
                 self.write_batch(&step, batch, &mut items).await?
             } else {
@@ -359,6 +360,7 @@ impl Turn {
     }
 
     /// Sends the invitation of the deferred row with this index again.
+    #[boxed_future]
     async fn repeat_invitation(&mut self, step: &Step<'_>, index: usize) -> Result<Saved, Error> {
         let position = self.tally.progress.deferred_rows[index].position;
         let failed = user_jobs::rows::find_result(&self.core.store, &self.lease.key, position).await?;

@@ -10,7 +10,7 @@ use keyraft_core::{
     },
 };
 use keyraft_crypto::Secret;
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{
     Credential, GroupId, Membership, OperationType, ResourceType, UnixMs, User, UserId,
     organization::event::OrganizationEventType, user_attribute,
@@ -84,7 +84,7 @@ impl Administration<'_> {
         names.dedup();
         for name in names {
             if let Some(proved) = ProvedAddress::in_domain_of(realm, organization, &name) {
-                Box::pin(self.free_address(realm, &proved, Some(id))).await?;
+                self.free_address(realm, &proved, Some(id)).await?;
             }
         }
         Ok(())
@@ -142,6 +142,7 @@ impl Administration<'_> {
     }
 
     /// As [`Self::create_user`], with an id that the server has chosen beforehand.
+    #[boxed_future]
     pub(crate) async fn create_user_with_id(
         &self,
         actor: &Actor,
@@ -154,7 +155,7 @@ impl Administration<'_> {
         let PlannedUser { record, credentials, audit, password } =
             self.plan_user(actor, realm, input, id).await?;
         let origin = UserOrigin::Administrator(actor, &audit);
-        Box::pin(self.add_user(realm, origin, record, credentials, password.as_ref())).await
+        self.add_user(realm, origin, record, credentials, password.as_ref()).await
     }
 
     /// Validates a new user whose names are free, and hashes their password.

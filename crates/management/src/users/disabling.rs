@@ -2,12 +2,11 @@
 //!
 //! An update that has `enabled: false` among other fields writes the same block, and ends sessions in the same way.
 
-use futures::future::BoxFuture;
 use keyraft_core::{
     Error, RealmView, UserRecord,
     identity::actor::{Actor, AdminResource},
 };
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{
     EntityKind, OperationType, User, UserId, organization::event::OrganizationEventType, user::Blocker,
     user_attribute::OFFBOARDING_REFUSED,
@@ -67,56 +66,53 @@ impl Administration<'_> {
     /// # Errors
     /// [`Error::Denied`], also if the user has permissions that the caller lacks; [`Error::Invalid`] if a SCIM token
     /// would disable the last administrator. After an error of the user's directory, they may be disabled here.
-    pub fn disable_user<'a>(
-        &'a self,
-        actor: &'a Actor,
-        realm: &'a RealmView,
-        record: &'a UserRecord,
+    #[boxed_future]
+    pub async fn disable_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
         disabling: Disabling,
-    ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move {
-            require_may_disable(actor, realm, record)?;
-            let id = &record.user.id;
-            let kept_role =
-                if actor.is_provisioner() { lockout::admin_role(self, realm).await? } else { None };
-            let kept_role = kept_role.as_ref();
-            // Also before the transaction, because a write to the directory cannot be rolled back.
-            lockout::require_other_holder(&self.store, realm, id, kept_role).await?;
-            let [before, after] = [true, false].map(|enabled| User { enabled, ..record.user.clone() });
-            let in_directory = if disabling.by.reaches_directory() {
-                Box::pin(self.update_entry(realm, &before, &after)).await
-            } else {
-                Ok(())
-            };
-            // A workflow repeats only a step that has written nothing.
-            if in_directory.is_err() && disabling.by == Blocker::Workflow {
-                return in_directory;
-            }
-            let input = UserInput { enabled: Some(false), ..UserInput::default() };
-            let audit = actor.audit_user(realm, OperationType::Update, id, "").input(&input).about_member(
-                actor,
-                realm,
-                OrganizationEventType::MemberDeactivated,
-                &record.user,
-            );
-            self.write_audited(&audit, async |tx| {
-                let found =
-                    users::load(&tx, &realm.id, id).await?.ok_or(Error::NotFound(EntityKind::User))?;
-                require_may_disable(actor, realm, &found.value)?;
-                lockout::require_other_holder(&tx, realm, id, kept_role).await?;
-                let mut user = found.value.user.clone();
-                user.block(disabling.by);
-                users::update(&tx, &realm.id, &found.to_user(), &user, !realm.duplicate_emails_allowed)
-                    .await?;
-                Ok::<_, Error>(())
-            })
-            .await?;
-            self.finish_disabling(actor, realm, id, disabling).await?;
-            in_directory
+    ) -> Result<(), Error> {
+        require_may_disable(actor, realm, record)?;
+        let id = &record.user.id;
+        let kept_role = if actor.is_provisioner() { lockout::admin_role(self, realm).await? } else { None };
+        let kept_role = kept_role.as_ref();
+        // Also before the transaction, because a write to the directory cannot be rolled back.
+        lockout::require_other_holder(&self.store, realm, id, kept_role).await?;
+        let [before, after] = [true, false].map(|enabled| User { enabled, ..record.user.clone() });
+        let in_directory = if disabling.by.reaches_directory() {
+            self.update_entry(realm, &before, &after).await
+        } else {
+            Ok(())
+        };
+        // A workflow repeats only a step that has written nothing.
+        if in_directory.is_err() && disabling.by == Blocker::Workflow {
+            return in_directory;
+        }
+        let input = UserInput { enabled: Some(false), ..UserInput::default() };
+        let audit = actor.audit_user(realm, OperationType::Update, id, "").input(&input).about_member(
+            actor,
+            realm,
+            OrganizationEventType::MemberDeactivated,
+            &record.user,
+        );
+        self.write_audited(&audit, async |tx| {
+            let found = users::load(&tx, &realm.id, id).await?.ok_or(Error::NotFound(EntityKind::User))?;
+            require_may_disable(actor, realm, &found.value)?;
+            lockout::require_other_holder(&tx, realm, id, kept_role).await?;
+            let mut user = found.value.user.clone();
+            user.block(disabling.by);
+            users::update(&tx, &realm.id, &found.to_user(), &user, !realm.duplicate_emails_allowed).await?;
+            Ok::<_, Error>(())
         })
+        .await?;
+        self.finish_disabling(actor, realm, id, disabling).await?;
+        in_directory
     }
 
     /// Ends the sessions of a user whose block is stored.
+    #[boxed_future]
     pub(crate) async fn finish_disabling(
         &self,
         actor: &Actor,
@@ -153,7 +149,7 @@ impl Administration<'_> {
         {
             return Ok(());
         }
-        Box::pin(self.end_all_sessions(actor, realm, id)).await?;
+        self.end_all_sessions(actor, realm, id).await?;
         let audit = actor.audit_user(realm, OperationType::Action, id, "/logout");
         let mark = |user: &mut User| {
             user.attributes.insert(OFFBOARDING_REFUSED.into(), vec!["true".into()]);

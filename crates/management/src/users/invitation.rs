@@ -9,7 +9,7 @@ use keyraft_core::{
         content::{EmailContent, EmailContext, EmailLink},
     },
 };
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{DurationMs, EntityKind, OperationType, action_id, user::UserInvitation};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -68,6 +68,7 @@ impl Administration<'_> {
     ///
     /// # Errors
     /// As [`Self::send_action_email`]; [`Error::Invalid`] for a user who can sign in already.
+    #[boxed_future]
     pub async fn invite_new_user(
         &self,
         actor: &Actor,

@@ -4,7 +4,7 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     identity::actor::{Actor, AdminResource},
 };
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{JsonObject, OperationType, User, organization::event::OrganizationEventType};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -25,6 +25,7 @@ impl Administration<'_> {
     ///
     /// # Errors
     /// As [`Administration::update_user`].
+    #[boxed_future]
     pub async fn patch_user(
         &self,
         actor: &Actor,
@@ -76,7 +77,7 @@ impl Administration<'_> {
             .about_member(actor, realm, kind, &record.user);
         let audit = self.check_memberships(actor, realm, Some(audit), memberships).await?;
         self.free_names_in_domains(actor, realm, &input, &record.user.id).await?;
-        Box::pin(self.update_user_with(actor, &audit, realm, record, memberships, edit)).await
+        self.update_user_with(actor, &audit, realm, record, memberships, edit).await
     }
 
     /// Checks a patch without credentials as [`Self::patch_user`] does, and writes nothing.

@@ -43,7 +43,7 @@ impl Administration<'_> {
             .audit_user(realm, OperationType::Delete, &user.id, "")
             .representation(UserInput::CLASS, || json!({"id": user.id, "username": user.username}))
             .about_member(actor, realm, OrganizationEventType::MemberRemoved, user);
-        Box::pin(self.delete_entry_as(actor, realm, &user.id)).await?;
+        self.delete_entry_as(actor, realm, &user.id).await?;
         self.remove_user(actor, &audit, realm, &user.id, RemovalReason::Final).await
     }
 

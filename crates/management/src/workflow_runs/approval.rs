@@ -10,7 +10,7 @@ use keyraft_core::{
     identity::{actor::Actor, workflows::ResolvedWorkflow},
 };
 use keyraft_crypto::digest::sha256_base64url;
-use keyraft_macros::checked_operations;
+use keyraft_macros::{boxed_future, checked_operations};
 use keyraft_model::{
     Component, ComponentId, RealmId, UnixMs, UserId,
     workflow::{MAX_WORKFLOWS, WORKFLOW_PROVIDER, Workflow},
@@ -94,6 +94,7 @@ impl<'a> Approved<'a> {
     }
 
     /// Returns the author with their current permissions.
+    #[boxed_future]
     pub(super) async fn mandate(&self, core: &Core) -> Result<Result<Mandate, Stoppage>, Error> {
         if let Some(defect) = self.resolved.defect() {
             return Ok(Err(Stoppage { reason: defect.to_owned(), needs_author: false }));
@@ -108,7 +109,7 @@ impl<'a> Approved<'a> {
             Err(reason) => reason,
         };
         // Otherwise a caller who manages clients could stop the workflow, by changing the one through which it was saved.
-        if let Some(actor) = Box::pin(author.in_person(core, realm)).await?.filter(suffices) {
+        if let Some(actor) = author.in_person(core, realm).await?.filter(suffices) {
             return full(actor);
         }
         let reason = format!("{reason} {TAKE_OVER} {}.", author.username);
@@ -148,6 +149,7 @@ fn approval(
 /// Approves the workflows of a whole realm from a file, which could grant any of the realm's roles directly.
 ///
 /// Call it after the users are written, who must cause no events.
+#[boxed_future]
 pub async fn approve_imported(
     tx: &Tx,
     realm: &RealmId,

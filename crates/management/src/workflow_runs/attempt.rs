@@ -7,6 +7,7 @@ use keyraft_core::{
     Core, Error, RealmView, UserRecord,
     identity::{actor::Actor, workflows::StepGuardState},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     DurationMs, UnixMs, UserId,
     workflow::{Reaction, ResourceKind, StepKind, WorkflowStep, key},
@@ -72,7 +73,7 @@ impl Attempt<'_> {
             self.run.chain = 0;
         }
         let attempts = self.run.attempts;
-        let outcome = match Box::pin(self.perform(step)).await {
+        let outcome = match self.perform(step).await {
             Ok(outcome) => outcome,
             Err(error) => {
                 let messages: Vec<_> =
@@ -95,6 +96,7 @@ impl Attempt<'_> {
         tracing::warn!(realm, workflow, step = %step.kind, resource = self.run.resource, reason, "workflow step failed");
     }
 
+    #[boxed_future]
     async fn perform(&mut self, step: &WorkflowStep) -> Result<Outcome, Error> {
         let resolved = &self.approved.resolved;
         if resolved.workflow.supports == ResourceKind::Clients {
@@ -120,7 +122,7 @@ impl Attempt<'_> {
         }
         match (step.kind, record) {
             (StepKind::NotifyUser, record) => self.notify(step, &record.unwrap_or_default().user).await,
-            (StepKind::InviteUser, Some(record)) => Box::pin(self.invite(step, &record)).await,
+            (StepKind::InviteUser, Some(record)) => self.invite(step, &record).await,
             (_, Some(record)) => self.change_user(step, &record).await,
             (_, None) => self.skip_to(None).await,
         }

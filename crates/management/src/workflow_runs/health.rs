@@ -57,7 +57,7 @@ impl WorkflowHealth {
         if let Some(state) = state
             && let Some(approved) = Approved::of(core, realm, state).await?
         {
-            match Box::pin(approved.mandate(core)).await? {
+            match approved.mandate(core).await? {
                 Ok(mandate) => {
                     health.needs_author = mandate.lapse.is_some();
                     health.errors.extend(mandate.lapse);
@@ -105,7 +105,7 @@ impl Administration<'_> {
     ) -> Result<Vec<WorkflowHealth>, Error> {
         require_workflow_admin(actor, realm)?;
         let states = workflows::list(&self.store, &realm.id).await?;
-        let privileged = Box::pin(self.privileged_workflow_steps(realm)).await?;
+        let privileged = self.privileged_workflow_steps(realm).await?;
         let mut all = Vec::new();
         for id in ids {
             let component = crate::workflows::find(&realm.components, id)?;

@@ -1,6 +1,7 @@
 //! Sends the email of an `invite-user` step, as `execute-actions-email` does.
 
 use keyraft_core::{Error, UserRecord, auth::eligibility};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     DurationMs, action_id,
     workflow::{WorkflowStep, key, names_action},
@@ -16,6 +17,7 @@ use crate::{
 const NO_URL: &str = "An invitation needs the server's hostname or the realm's frontend URL.";
 
 impl Attempt<'_> {
+    #[boxed_future]
     pub(super) async fn invite(
         &mut self,
         step: &WorkflowStep,

@@ -209,7 +209,7 @@ impl Turn {
             }
         }
 
-        let privileged = Box::pin(core.privileged_workflow_steps(realm)).await?;
+        let privileged = core.privileged_workflow_steps(realm).await?;
         for state in &states {
             if realm.components.iter().any(|component| component.id == state.id) {
                 let own = approved.iter().find(|approved| approved.resolved.workflow.id == state.id);
@@ -254,7 +254,7 @@ impl Turn {
             if (has_worked && Instant::now() > end) || !self.is_current(realm).await? {
                 return Ok(true);
             }
-            let Mandate { actor, lapse } = match Box::pin(approved.mandate(core)).await? {
+            let Mandate { actor, lapse } = match approved.mandate(core).await? {
                 Ok(mandate) => mandate,
                 Err(stoppage) => return self.stop(state, &stoppage.reason).await,
             };

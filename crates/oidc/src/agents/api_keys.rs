@@ -9,6 +9,7 @@ use keyraft_core::{
         api_keys,
     },
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{UnixMs, UserId, user::AgentAccess};
 use keyraft_realm::protected_claims::AGENT_GRANT;
 use serde_json::json;
@@ -60,6 +61,7 @@ pub(crate) async fn find(
 }
 
 /// Checks a presented key, and returns it in the form of an access token's claims.
+#[boxed_future]
 pub(crate) async fn check(
     oidc: &Oidc,
     req: &RealmRequest,
@@ -91,6 +93,7 @@ pub(crate) async fn check(
 }
 
 /// Checks the key behind a token. This server wrote the token's `sub`.
+#[boxed_future]
 pub(crate) async fn check_token(
     oidc: &Oidc,
     realm: &Arc<RealmView>,

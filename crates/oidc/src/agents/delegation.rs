@@ -11,6 +11,7 @@ use keyraft_core::{
         sources::Presented,
     },
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{RoleId, UnixMs};
 use keyraft_realm::{delegation, limits};
 
@@ -39,6 +40,7 @@ pub(crate) fn value_of<'a>(realm: &RealmView, token: &'a Token) -> Option<&'a st
 }
 
 /// Checks a token that offers a delegation or came from one, and limits the roles of the latter.
+#[boxed_future]
 pub(crate) async fn check(
     oidc: &Oidc,
     realm: &Arc<RealmView>,
@@ -70,7 +72,7 @@ pub(crate) async fn stated_roles(
     if token.is_lightweight() {
         return Ok(None);
     }
-    Box::pin(oidc.core.roles_of_token(realm, &token.claims)).await.map(Some)
+    oidc.core.roles_of_token(realm, &token.claims).await.map(Some)
 }
 
 /// Checks each party of a chain whose last token was issued at this time, and records the use.
@@ -106,7 +108,7 @@ pub(crate) async fn follow(
             }
 
             let offer = Presented::Token(session, issued);
-            if Box::pin(core.lost_source(realm, Some(&client), user, offer)).await?.is_some() {
+            if core.lost_source(realm, Some(&client), user, offer).await?.is_some() {
                 return Err(WITHDRAWN);
             }
         }

@@ -66,8 +66,7 @@ pub(super) async fn check_intents(
     validated: &ValidatedRequest,
 ) -> Result<(), AuthorizeError> {
     for intent in &check.effects.intent_checks {
-        // Boxed: few realms check intents, and the future of an outbound request is large.
-        let checked = Box::pin(intents::verify(&oidc.core, intent, &client.client_id)).await;
+        let checked = intents::verify(&oidc.core, intent, &client.client_id).await;
         checked.map_err(|violation| {
             AuthorizeError::Policy(Some(Box::new(validated.target.clone())), violation)
         })?;

@@ -12,6 +12,7 @@ use keyraft_cluster::session::UserSession;
 use keyraft_core::{Error, auth::migrated::public_sid, broker::links};
 use keyraft_crypto::{digest, encoding, random};
 use keyraft_login::identity;
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, Event, EventError, EventType, PageError, action_id};
 use keyraft_realm::admin_roles::Principal;
 use keyraft_web::{CookieJar, Fields, Query, page::redirect};
@@ -44,7 +45,7 @@ pub(crate) async fn get(
     Query(query): Query,
 ) -> Response {
     let mut event = event(&req, EventType::ClientInitiatedAccountLinking, query.filled("client_id"));
-    let (response, error) = match Box::pin(check(&oidc, &req, &alias, &query, &mut event)).await {
+    let (response, error) = match check(&oidc, &req, &alias, &query, &mut event).await {
         Ok(Outcome::Continue(url)) => (redirect(StatusCode::SEE_OTHER, &url), None),
         Ok(Outcome::Page(error)) => {
             (pages::error(&req, &query, ErrorMessage::bad_request(PageError::InvalidRequest)), Some(error))
@@ -67,6 +68,7 @@ pub(crate) async fn get(
 }
 
 /// Checks the request in Keycloak's order, and adds what it learns to the event.
+#[boxed_future]
 async fn check(
     oidc: &Oidc,
     req: &RealmRequest,

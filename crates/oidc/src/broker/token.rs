@@ -6,6 +6,7 @@ use axum::{
 };
 use http::{Method, StatusCode, Uri, header};
 use keyraft_core::broker::{BrokerTokenError, exchange::Tokens, links, saml};
+use keyraft_macros::boxed_future;
 use keyraft_model::{Event, EventError, EventType, PageError};
 use keyraft_web::Query;
 use serde_json::{Value, json};
@@ -66,7 +67,7 @@ pub(crate) async fn get(
         Err(BearerError::ForeignOrigin) => return ForeignOrigin.into_response(),
         Err(BearerError::Failure(error)) => return ErrorResponse::failure(&error).into_response(),
     };
-    let result = Box::pin(retrieve(&oidc, &bearer, &alias)).await;
+    let result = retrieve(&oidc, &bearer, &alias).await;
     oidc.core.events.emit(&event_of(&req, &bearer, &alias, result.as_ref().err()));
     let client = &bearer.client.client.client_id;
     let user = &bearer.user.user.id;
@@ -106,6 +107,7 @@ pub(crate) async fn get(
     cors.open(no_store(response))
 }
 
+#[boxed_future]
 async fn retrieve(oidc: &Oidc, bearer: &Bearer, alias: &str) -> Result<Tokens, TokenError> {
     // The token decides, not the user's roles, so that a hardcoded role mapper can grant this to a client.
     let roles =

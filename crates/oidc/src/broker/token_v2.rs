@@ -15,6 +15,7 @@ use keyraft_core::{
     broker::{BrokerTokenError, exchange, links, saml, sessions::keeps_tokens_in_session},
 };
 use keyraft_crypto::encoding;
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventError, EventType, HasSettings as _, RefusalReason, UserId, client_attribute};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{ErrorCode, Params};
@@ -107,7 +108,7 @@ pub(crate) async fn post(
         }
     };
     let mut user = None;
-    let result = Box::pin(retrieve(&oidc, &req, &client, &params, &alias, &mut user)).await;
+    let result = retrieve(&oidc, &req, &client, &params, &alias, &mut user).await;
     let mut event =
         event(&req, if result.is_ok() { kind } else { kind.error() }, Some(&client.client.client_id));
     event.user_id = user.map(|id| id.to_string());
@@ -126,6 +127,7 @@ pub(crate) async fn post(
 }
 
 /// Returns the response's body. It sets `user` once that is known, for the event.
+#[boxed_future]
 async fn retrieve(
     oidc: &Oidc,
     req: &RealmRequest,

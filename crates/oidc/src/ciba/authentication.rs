@@ -17,6 +17,7 @@ use keyraft_core::{
     auth::admission::{AdmissionEvidence, AdmissionPath},
     services::outbound::UrlSource,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{DurationMs, EventError, EventType, RefusalReason, UnixMs};
 use keyraft_realm::{
     ciba::CibaPolicy,
@@ -131,7 +132,7 @@ pub(crate) async fn post(State(oidc): State<Oidc>, req: RealmRequest, Form(form)
     }
     let form = Params::new(form.into_pairs());
     let mut client = None;
-    match Box::pin(acknowledge(&oidc, &req, &form, &mut client)).await {
+    match acknowledge(&oidc, &req, &form, &mut client).await {
         Ok(body) => no_store(error_response::json(StatusCode::OK, body.to_string())),
         Err(refusal) => {
             refusal.emit(&oidc, &req, &form, client.as_deref());
@@ -141,6 +142,7 @@ pub(crate) async fn post(State(oidc): State<Oidc>, req: RealmRequest, Form(form)
 }
 
 /// Validates and starts the request, and returns the response's body. `known` receives the authenticated client.
+#[boxed_future]
 async fn acknowledge(
     oidc: &Oidc,
     req: &RealmRequest,

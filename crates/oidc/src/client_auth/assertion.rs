@@ -12,6 +12,7 @@ use keyraft_crypto::{
     digest, jose,
     keys::{Algorithm, VerifyingKey},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, DurationMs, HasSettings as _, UnixMs, client_attribute};
 use keyraft_realm::client_secrets::{SecretError, SecretGeneration};
 use keyraft_wire::oauth::{ErrorCode, Params};
@@ -111,6 +112,7 @@ impl AssertionError {
     }
 }
 
+#[boxed_future]
 pub(super) async fn authenticate(
     oidc: &Oidc,
     req: &RealmRequest,
@@ -126,7 +128,7 @@ pub(super) async fn authenticate(
     let text =
         |name: &str| unverified.claims.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
     if text("iss") != text("sub") {
-        return Box::pin(federated::authenticate(oidc, req, params, assertion)).await;
+        return federated::authenticate(oidc, req, params, assertion).await;
     }
     let client_id = text("sub").ok_or(ClientAuthError::Unidentified(NO_SUBJECT))?;
     let client = find(oidc, req, client_id).await?;

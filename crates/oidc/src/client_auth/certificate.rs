@@ -5,12 +5,14 @@ use keyraft_crypto::{
     client_certificate::{CertificateSource, ClientCertificate, DistinguishedName},
     keys::PublicKey,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, HasSettings as _, client_attribute};
 
 use super::ClientAuthError;
 use crate::{Oidc, client_keys, realm_request::RealmRequest};
 
 /// Verifies the request's certificate against the client's settings.
+#[boxed_future]
 pub(super) async fn verify(oidc: &Oidc, req: &RealmRequest, client: &Client) -> Result<(), ClientAuthError> {
     let require = |holds: bool, rule| if holds { Ok(()) } else { Err(ClientAuthError::Certificate(rule)) };
     let certificate =

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use keyraft_core::ClientView;
 use keyraft_core::broker::assertions::AssertionUse;
 use keyraft_crypto::jose;
+use keyraft_macros::boxed_future;
 use keyraft_model::IdentityProvider;
 use keyraft_wire::oauth::Params;
 
@@ -19,6 +20,7 @@ use crate::realm_request::RealmRequest;
 /// The `client_assertion_type` of a JWT-SVID.
 pub(super) const JWT_SPIFFE: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-spiffe";
 
+#[boxed_future]
 pub(super) async fn authenticate(
     oidc: &Oidc,
     req: &RealmRequest,

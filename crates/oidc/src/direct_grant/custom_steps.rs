@@ -5,6 +5,7 @@ use keyraft_login::custom_steps::{
     StepRejection,
     script::{PendingScript, ScriptLogin, input::ScriptRequest},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::EventError;
 use keyraft_wire::oauth::ErrorCode;
 
@@ -12,6 +13,7 @@ use super::FlowRun;
 use crate::{error_response::ErrorResponse, grants::GrantError};
 
 impl FlowRun<'_> {
+    #[boxed_future]
     pub(super) async fn run_script(&mut self, step: &PendingScript) -> Result<(), GrantError> {
         let core = &self.cx.oidc.core;
         let req = self.cx.req;

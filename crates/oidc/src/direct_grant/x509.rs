@@ -6,6 +6,7 @@ use keyraft_core::{
     auth::x509::{self, X509Refusal},
 };
 use keyraft_login::flow::{self, Flows, Prompt};
+use keyraft_macros::boxed_future;
 use keyraft_model::EventError;
 use keyraft_realm::flows::providers::{Authenticator, DirectStep};
 use keyraft_wire::oauth::ErrorCode;
@@ -18,6 +19,7 @@ use crate::{
 };
 
 impl FlowRun<'_> {
+    #[boxed_future]
     pub(super) async fn certificate(&mut self, prompt: &Prompt) -> Result<(), GrantError> {
         let GrantContext { oidc, req, about, .. } = self.cx;
         let presented = req

@@ -8,6 +8,7 @@ use http::StatusCode;
 use keyraft_cluster::PresentedCode;
 use keyraft_core::auth::admission::AdmissionPath;
 use keyraft_crypto::{digest, random};
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventError, EventType};
 use keyraft_web::{Fields, extract::query_value, hostname::forward_auth::OriginalRequest, page};
 use keyraft_wire::oauth::redirect_uri;
@@ -57,6 +58,7 @@ impl Visit<'_> {
     }
 
     /// Signs in for the URL in the parameter `rd`, for a proxy that cannot pass on a check's redirect.
+    #[boxed_future]
     pub(super) async fn sign_in(&mut self, query: &str) -> Result<Response, Refusal> {
         let query = Fields::read(query.as_bytes()).unwrap_or_default();
         let requested = query.get("rd").and_then(|url| OriginalRequest::parse(url.as_bytes()));
@@ -109,6 +111,7 @@ impl Visit<'_> {
     }
 
     /// Redeems the authorization code in the callback's query, sets the session cookie and returns to the application.
+    #[boxed_future]
     pub(super) async fn finish_sign_in(&mut self, query: &str) -> Result<Response, Refusal> {
         let query = Fields::read(query.as_bytes()).unwrap_or_default();
         let state = query.get("state").unwrap_or_default();

@@ -237,7 +237,7 @@ async fn sign_in(cx: GrantContext<'_>, ticket: &Ticket) -> Result<Authorization,
         let items = scopes.consent_items(realm, client, &user);
         let ids: Vec<ScopeId> = items.iter().map(|item| ScopeId::from(&*item.stored_id())).collect();
         core.grant_consent(&realm.id, &user.user.id, &client.id, &ids, now).await?;
-        Box::pin(core.grant_delegation(realm, cx.client, &user, &items, None, cx.req.ip())).await?;
+        core.grant_delegation(realm, cx.client, &user, &items, None, cx.req.ip()).await?;
     }
     let scope = scopes.all();
     let kind = if scopes.is_offline() && uses_refresh_tokens(cx.client) {

@@ -5,6 +5,7 @@ use keyraft_core::{
     auth::admission::{AdmissionEvidence, AdmissionPath, Admitted, login_hook},
 };
 use keyraft_login::custom_steps::hook::{HookQuestion, LoginDetails};
+use keyraft_macros::boxed_future;
 use keyraft_model::UserId;
 
 use super::{GrantContext, GrantError};
@@ -12,6 +13,7 @@ use crate::tokens::GrantedScopes;
 
 impl GrantContext<'_> {
     /// Asks the realm's login hook about a user whom every other rule admits, and admits them if it allows the login.
+    #[boxed_future]
     pub(super) async fn admit_by_hook(
         &self,
         path: AdmissionPath,
@@ -50,6 +52,7 @@ impl GrantContext<'_> {
     }
 
     /// Asks the hooks in turn, until one does not allow the login.
+    #[boxed_future]
     pub(crate) async fn ask_login_hooks(
         &self,
         user: &UserRecord,

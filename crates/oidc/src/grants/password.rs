@@ -16,6 +16,7 @@ use keyraft_core::{
         sessions::{SessionStart, new_limits},
     },
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{Attributes, EventType};
 use keyraft_realm::{client_policies::PolicyEvent, limits};
 use keyraft_wire::oauth::token_request::GrantType;
@@ -102,7 +103,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
         return Err(GrantError::ConsentRequired);
     }
     let mut attempt = SuccessfulAttempt::default();
-    let authorization = Box::pin(sign_in(cx, &mut attempt)).await;
+    let authorization = sign_in(cx, &mut attempt).await;
     let settled = attempt.settle(&cx.oidc.core.sessions).await;
     match settled.map_err(GrantError::from).and(authorization) {
         Err(GrantError::Failure(Error::CodeUsed)) => Err(GrantError::Credentials),
@@ -110,6 +111,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     }
 }
 
+#[boxed_future]
 async fn sign_in(cx: GrantContext<'_>, attempt: &mut SuccessfulAttempt) -> Result<Authorization, GrantError> {
     let scopes = cx.requested_scopes()?;
     let authenticated = direct_grant::authenticate(cx, attempt).await?;

@@ -14,6 +14,7 @@ use keyraft_core::{
     services::external_mappers::MapperSource,
 };
 use keyraft_crypto::{jose, random};
+use keyraft_macros::boxed_future;
 use keyraft_model::{Attributes, DurationMs, EventType, UnixMs};
 use keyraft_realm::{client_policies::PolicyEvent, limits};
 use keyraft_wire::oauth::{scope, token_request::GrantType};
@@ -286,6 +287,7 @@ impl PendingRotation {
     }
 
     /// Spends the refresh token. Of two requests that race with it, the log still admits only one.
+    #[boxed_future]
     pub(crate) async fn record(self, cx: &GrantContext<'_>) -> Result<(), GrantError> {
         rotate(cx, &self.token, &self.session, self.epoch_began, Some(self.next.jti)).await.map(drop)
     }

@@ -124,11 +124,11 @@ impl Grant for TokenExchangeGrant {
             if api_key::is_requested(&cx) {
                 None
             } else if identity_assertion::is_requested(&cx) {
-                Some(Box::pin(identity_assertion::respond(cx, events)).await)
+                Some(identity_assertion::respond(cx, events).await)
             } else if legacy::is_for_provider(&cx) {
-                Some(Box::pin(legacy::provider_tokens(cx, events)).await)
+                Some(legacy::provider_tokens(cx, events).await)
             } else if legacy::is_for_assertion(&cx) {
-                Some(Box::pin(legacy::assertion(cx, events)).await)
+                Some(legacy::assertion(cx, events).await)
             } else {
                 None
             }
@@ -148,10 +148,10 @@ impl Grant for TokenExchangeGrant {
 async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     let GrantContext { oidc, req, client, params, .. } = cx;
     if api_key::is_requested(&cx) {
-        return Box::pin(api_key::redeem(cx)).await;
+        return api_key::redeem(cx).await;
     }
     if legacy::applies(&cx) {
-        return Box::pin(legacy::redeem(cx)).await;
+        return legacy::redeem(cx).await;
     }
     let presented = standard_subject(&cx)?;
     let view = oidc.core.sessions.view().await?;
@@ -166,7 +166,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     }
     // As in Keycloak, an actor token has no effect without the feature.
     if let Some(actor) = actor.filter(|_| oidc.core.features().delegation) {
-        return Box::pin(delegation::redeem(cx, Presented { token, live }, actor, now)).await;
+        return delegation::redeem(cx, Presented { token, live }, actor, now).await;
     }
     let issued = issued(&client.client, params.get("requested_token_type"))?;
     check_binding(&cx, &token)?;

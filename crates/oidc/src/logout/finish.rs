@@ -8,6 +8,7 @@ use keyraft_login::{
     logout::{Logout, LogoutInitiator, Sequence},
     pages::ClientFrame,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, EventError, EventType, HasSettings as _, client_attribute};
 use keyraft_wire::oauth::{ResponseFields, ResponseMode, redirect_uri};
 
@@ -19,6 +20,7 @@ use crate::{
 
 impl LogoutContext<'_> {
     /// Ends the browser's session, or without one the session that the ID token hint names, and responds.
+    #[boxed_future]
     pub(super) async fn end(
         mut self,
         request: &LogoutRequest,
@@ -45,7 +47,7 @@ impl LogoutContext<'_> {
         };
         let is_own = self.session.is_some();
         let ended = match &session {
-            Some(session) => Box::pin(logout.end(&mut sequence, session, is_own)).await?,
+            Some(session) => logout.end(&mut sequence, session, is_own).await?,
             None => None,
         };
         let is_signed_in = identity::is_sent(&self.req.realm, &self.cookies)
@@ -57,7 +59,7 @@ impl LogoutContext<'_> {
         let mut response = match sequence.violation() {
             // The session has ended all the same: a policy must not keep a user signed in.
             Some(violation) => client_policies::error_response(violation).into_response(),
-            None => Box::pin(logout.start(sequence)).await?,
+            None => logout.start(sequence).await?,
         };
         self.cookies.apply(response.headers_mut());
         Ok(response)

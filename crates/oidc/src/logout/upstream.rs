@@ -31,7 +31,7 @@ pub(crate) async fn logout_response(
 
 async fn resume(oidc: &Oidc, req: &RealmRequest, query: &Fields) -> Result<Response, Error> {
     let logout = Logout { login: &oidc.login, req, query };
-    let resumed = Box::pin(logout.resume_with_state(query.get("state").unwrap_or_default())).await?;
+    let resumed = logout.resume_with_state(query.get("state").unwrap_or_default()).await?;
     Ok(resumed.unwrap_or_else(|| {
         let mut event = event(req, EventType::LogoutError, None);
         event.error = Some(EventError::UserSessionNotFound.to_string());
@@ -45,7 +45,7 @@ pub(crate) async fn from_upstream(State(oidc): State<Oidc>, req: RealmRequest, F
     let Some(token) = form.get("logout_token") else {
         return refuse(&oidc, &req, "No logout token".to_owned());
     };
-    match Box::pin(oidc.core.accept_upstream_logout(&req.realm, &req.issuer, token)).await {
+    match oidc.core.accept_upstream_logout(&req.realm, &req.issuer, token).await {
         Ok(ended) => {
             for session in ended {
                 let mut event = event(&req, EventType::Logout, None);

@@ -11,6 +11,7 @@ use keyraft_core::{
         scripts,
     },
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     JsonObject, MultiAttributes, ProtocolMapper,
     script::{ScriptHttpRequest, ScriptInput},
@@ -126,7 +127,7 @@ impl<'a> External<'a> {
                     continue;
                 }
                 let shown = standard().into_iter().chain(to_object(&fields)).collect();
-                for change in Box::pin(active.changes(mapper, ScriptInput::TokenResponse(shown))).await? {
+                for change in active.changes(mapper, ScriptInput::TokenResponse(shown)).await? {
                     change.write(&mut fields);
                 }
             }
@@ -157,6 +158,7 @@ impl Active<'_> {
     }
 
     /// Asks a mapper's script or hook, and returns its changes if all of them are allowed.
+    #[boxed_future]
     async fn changes(&mut self, mapper: &Mapper, call: ScriptInput) -> Result<Vec<Change>, Error> {
         let Some((stored, source)) = mapper.source(self.realm) else { return Ok(Vec::new()) };
         let changes = match source {

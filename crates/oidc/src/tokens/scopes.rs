@@ -9,6 +9,7 @@ use keyraft_core::{
         sources::end_of_second,
     },
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, ClientScope, Organization, RefusalReason, RoleId, ScopeId, UnixMs};
 use keyraft_realm::{authz, organization_index::is_organization_scope};
 use keyraft_wire::oauth::scope::{self, OFFLINE_ACCESS, OPENID};
@@ -124,6 +125,7 @@ impl<'a> GrantedScopes<'a> {
     }
 
     /// Looks up the users whom values name, and removes the values that must name a user but do not.
+    #[boxed_future]
     pub(super) async fn resolve_values(
         &mut self,
         core: &Core,

@@ -96,7 +96,7 @@ impl<'a> Subject<'a> {
         AccessLimits { second_factor, roles: limit, is_delegated }: AccessLimits<'_>,
     ) -> Result<Self, Error> {
         if !scopes.values().is_empty() {
-            Box::pin(scopes.resolve_values(sources.core, realm, client, user)).await?;
+            scopes.resolve_values(sources.core, realm, client, user).await?;
         }
         let plan = sources.plans.get(realm, client, &scopes);
         let mut granted = authz::granted_roles(realm, client, user, scopes.as_slice());

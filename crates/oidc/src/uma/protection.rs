@@ -20,6 +20,7 @@ use axum::{
 use http::{StatusCode, header, request::Parts};
 use keyraft_authz::PolicySet;
 use keyraft_core::Error;
+use keyraft_macros::boxed_future;
 use keyraft_model::UserId;
 use keyraft_web::{
     body::{BodyError, BodyLimit, read_document},
@@ -92,6 +93,7 @@ impl Protection {
         (user.service_account_client.as_ref() != Some(&self.bearer.client.client.id)).then_some(&user.id)
     }
 
+    #[boxed_future]
     async fn authenticate(oidc: &Oidc, req: RealmRequest, parts: &Parts) -> Result<Self, UmaError> {
         if !req.is_secure_enough() {
             return Err(ErrorResponse::https_required().into());
@@ -129,7 +131,7 @@ impl FromRequestParts<Oidc> for Protection {
         if !oidc.core.features().authorization {
             return Err(crate::pages::not_found(&req, "HTTP 404 Not Found"));
         }
-        Box::pin(Self::authenticate(oidc, req, parts)).await.map_err(IntoResponse::into_response)
+        Self::authenticate(oidc, req, parts).await.map_err(IntoResponse::into_response)
     }
 }
 

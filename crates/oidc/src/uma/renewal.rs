@@ -14,6 +14,7 @@ use keyraft_core::{
     authorization::{requester::RequesterOrigin, script_policies::PolicyRequest},
     services::scripts::{self, ScriptSubject},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{JsonObject, MultiAttributes, script::ScriptHttpRequest};
 use keyraft_wire::oauth::token_request::GrantType;
 
@@ -38,6 +39,7 @@ impl Renewal {
     }
 
     /// Whether the holder of the new RPT, which has these claims, is still granted every permission in it.
+    #[boxed_future]
     pub(crate) async fn is_granted(&self, cx: &GrantContext<'_>, claims: &JsonObject) -> Result<bool, Error> {
         let core = &cx.oidc.core;
         let req = cx.req;

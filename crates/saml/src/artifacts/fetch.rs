@@ -1,6 +1,7 @@
 //! Resolves an artifact that a client sent through the browser.
 
 use keyraft_crypto::encoding;
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, EventError, PageError, UnixMs, saml_attribute};
 use keyraft_wire::saml::{
     Error, SamlDocument,
@@ -18,6 +19,7 @@ use crate::{
 /// Fetches the message of an artifact from its client, and runs all checks on it.
 ///
 /// `binding` is the one by which the browser brought the artifact.
+#[boxed_future]
 pub(crate) async fn accept(
     endpoint: Endpoint<'_>,
     artifact: &str,

@@ -5,6 +5,7 @@ use axum::{
     response::Response,
 };
 use keyraft_login::realm_request::RealmRequest;
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventError, EventType};
 use keyraft_wire::saml::{
     artifact::Artifact,
@@ -29,10 +30,11 @@ pub(crate) async fn post(State(saml): State<Saml>, req: RealmRequest, request: R
         Ok(received) => received,
         Err(fault) => return *fault,
     };
-    let answered = Box::pin(answer(&saml, &req, &received)).await;
+    let answered = answer(&saml, &req, &received).await;
     answered.unwrap_or_else(|failure| soap::fault(&saml.core, &req, EventType::Login, failure))
 }
 
+#[boxed_future]
 async fn answer(
     saml: &Saml,
     req: &RealmRequest,

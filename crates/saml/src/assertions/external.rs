@@ -4,6 +4,7 @@ use keyraft_core::{
     Core, Error,
     services::external_mappers::{ExternalCalls, MapperRequest, MapperSource},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     HasSettings as _, ProtocolMapper,
     script::{Output, ScriptHttpRequest, ScriptInput},
@@ -26,6 +27,7 @@ use super::{
 pub(super) type Results<'a> = Vec<(&'a ProtocolMapper, Vec<Attribute>)>;
 
 /// Runs the scripts and calls the hooks.
+#[boxed_future]
 pub(super) async fn gather<'a>(
     core: &Core,
     login: &Authentication<'a>,

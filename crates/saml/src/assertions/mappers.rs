@@ -249,7 +249,7 @@ impl<'a> Subject<'a> {
             roles.retain(|role| is_included(role));
         }
         let external = if mappers.running().any(|mapper| MapperSource::of(realm, mapper).is_some()) {
-            Box::pin(external::gather(core, authentication, mappers)).await?
+            external::gather(core, authentication, mappers).await?
         } else {
             Vec::new()
         };

@@ -40,7 +40,7 @@ pub(crate) async fn name_id(
     let value = match source(&mappers, &client.client, user, format) {
         Source::Known(value) => value,
         Source::NewPersistent => {
-            Some(Box::pin(core.persistent_name(realm, &user.user, &client.client.client_id)).await?)
+            Some(core.persistent_name(realm, &user.user, &client.client.client_id).await?)
         }
     };
     let Some(value) = value else { return Ok(None) };

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use http::Method;
 use keyraft_core::{UserRecord, identity::actor::AdminResource};
+use keyraft_macros::boxed_future;
 use keyraft_management::groups::MembershipChange;
 use keyraft_model::{
     Group, MultiAttributes, User,
@@ -54,6 +55,7 @@ pub(super) async fn get(cx: &Context, id: &str) -> Result<Value, Error> {
     respond(cx, group, times.pop().unwrap_or_default()).await
 }
 
+#[boxed_future]
 pub(super) async fn create(cx: &Context) -> Result<Value, Error> {
     let mapping = ScimMapping::of_groups();
     let empty = Group::default();
@@ -76,11 +78,12 @@ pub(super) async fn create(cx: &Context) -> Result<Value, Error> {
 }
 
 /// PUT and PATCH.
+#[boxed_future]
 pub(super) async fn update(cx: &Context, id: &str) -> Result<Value, Error> {
     let mapping = ScimMapping::of_groups();
     let group = manageable(cx, id)?;
     let changes = cx.changes(&mapping, id)?;
-    match Box::pin(apply(cx, group, &changes)).await {
+    match apply(cx, group, &changes).await {
         // As in Keycloak, a change of members leaves `lastModified` as it is.
         Ok(updated) if updated == *group => get(cx, id).await,
         Ok(updated) => {
@@ -111,6 +114,7 @@ async fn leavers(cx: &Context, group: &Group, wanted: &Memberships) -> Result<Mo
 }
 
 /// Applies a whole request in one transaction, and returns the changed group.
+#[boxed_future]
 async fn apply(cx: &Context, group: &Group, changes: &Changes<'_>) -> Result<Group, Error> {
     let updated = edited(group, changes)?;
     let mut movers = named_movers(cx, group, &changes.memberships).await?;
@@ -131,13 +135,15 @@ async fn apply(cx: &Context, group: &Group, changes: &Changes<'_>) -> Result<Gro
 }
 
 /// Deletes a group, or removes the members of one that cannot be deleted.
+#[boxed_future]
 pub(super) async fn delete(cx: &Context, id: &str) -> Result<(), Error> {
     let group = manageable(cx, id)?;
-    let Err(refusal) = Box::pin(delete_with_subgroups(cx, group)).await else { return Ok(()) };
+    let Err(refusal) = delete_with_subgroups(cx, group).await else { return Ok(()) };
     let members = unnamed_members(cx, group, &Memberships::default()).await?;
     Err(leaving::remove_despite(cx, &membership_changes(group, &members), refusal).await?)
 }
 
+#[boxed_future]
 async fn delete_with_subgroups(cx: &Context, group: &Group) -> Result<(), Error> {
     // The subgroups would be deleted too.
     if cx.realm.groups.below(&group.id).into_iter().any(|below| cx.is_admin_group(below)) {

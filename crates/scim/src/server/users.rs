@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use http::StatusCode;
 use keyraft_core::{UserRecord, identity::actor::AdminResource};
+use keyraft_macros::boxed_future;
 use keyraft_management::{
     groups::MembershipChange,
     users::{Disabling, UserInput},
@@ -97,6 +98,7 @@ pub(super) async fn get(cx: &Context, id: &str) -> Result<Value, Error> {
     Ok(render(cx, &mapping_of(cx), &record, times.pop().unwrap_or_default()))
 }
 
+#[boxed_future]
 pub(super) async fn create(cx: &Context) -> Result<Value, Error> {
     let realm = &*cx.realm;
     let mapping = mapping_of(cx);
@@ -121,6 +123,7 @@ pub(super) async fn create(cx: &Context) -> Result<Value, Error> {
 }
 
 /// PUT and PATCH.
+#[boxed_future]
 pub(super) async fn update(cx: &Context, id: &str) -> Result<Value, Error> {
     let mapping = mapping_of(cx);
     if let Some(hidden) = staff::hidden_member(cx, id).await?
@@ -141,9 +144,9 @@ pub(super) async fn update(cx: &Context, id: &str) -> Result<Value, Error> {
         Err(error) => return require_manageable(cx, &record).and(Err(error)),
     };
     if staff::includes(cx, &record.user) {
-        return Box::pin(update_staff(cx, &mapping, &record, &changes)).await;
+        return update_staff(cx, &mapping, &record, &changes).await;
     }
-    let Err(mut refusal) = Box::pin(apply(cx, &mapping, &record, &changes)).await else {
+    let Err(mut refusal) = apply(cx, &mapping, &record, &changes).await else {
         let times = cx.admin.mark_user_modified(&record).await?;
         let updated = cx.user(id).await?.ok_or_else(|| Error::not_found(id))?;
         return Ok(render(cx, &mapping, &updated, times));
@@ -172,6 +175,7 @@ pub(super) async fn update(cx: &Context, id: &str) -> Result<Value, Error> {
 }
 
 /// Applies what an organization decides about its unmanaged [`staff`].
+#[boxed_future]
 async fn update_staff(
     cx: &Context,
     mapping: &ScimMapping,
@@ -208,6 +212,7 @@ fn only_deactivates(cx: &Context, mapping: &ScimMapping, record: &UserRecord, ch
 }
 
 /// Applies a whole request in one transaction.
+#[boxed_future]
 async fn apply(
     cx: &Context,
     mapping: &ScimMapping,
@@ -230,6 +235,7 @@ async fn apply(
 }
 
 /// Deletes a user, or deactivates one who cannot be deleted.
+#[boxed_future]
 pub(super) async fn delete(cx: &Context, id: &str) -> Result<(), Error> {
     if let Some(hidden) = staff::hidden_member(cx, id).await? {
         return staff::remove(cx, &hidden).await;

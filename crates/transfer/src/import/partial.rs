@@ -17,6 +17,7 @@ use keyraft_core::{
     auth::logout::BOTH_KINDS,
     identity::actor::{Actor, AdminResource},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Client, ClientUuid, Conflict, Group, IdentityProvider, IdentityProviderMapper, JsonObject, OperationType,
     ResourceType, Role, RoleId, UserId, secrets::MASKED,
@@ -169,6 +170,7 @@ impl Transfer<'_> {
     /// [`Error::Conflict`] (`partial import`) with Keycloak's message for an existing entity; [`Error::Denied`];
     /// [`Error::Invalid`] with the path of an invalid value; [`Error::NotFound`] for the unknown client of a client
     /// role.
+    #[boxed_future]
     pub async fn import_partially(
         &self,
         actor: &Actor,
@@ -190,7 +192,7 @@ impl Transfer<'_> {
         let masks = masks.into_iter().filter(|line| !plan.skipped.iter().any(|skipped| skipped.owns(line)));
         let masks: Vec<String> = masks.map(|line| line.text).collect();
         self.may_replace(view, &plan, actor).await?;
-        Box::pin(self.keep_rules(actor, view, &mut plan)).await?;
+        self.keep_rules(actor, view, &mut plan).await?;
         let mut built = write::build(view, &plan, &client_id_of, now)?;
         plan.kept.restore_accounts(&mut built);
         self.check_grants(view, &built, &client_id_of, actor).await?;
@@ -216,7 +218,7 @@ impl Transfer<'_> {
         for id in plan.users.iter().filter_map(|planned| planned.replaces.as_ref()) {
             // A user who keeps their id keeps the admin permissions that protect them.
             if built.users.iter().any(|new| new.user.id == *id) {
-                Box::pin(self.end_all_sessions(actor, view, id)).await?;
+                self.end_all_sessions(actor, view, id).await?;
             } else {
                 self.finish_removal(actor, view, std::slice::from_ref(id)).await?;
             }

@@ -8,6 +8,7 @@ use keyraft_core::{
     services::keystores::{Keystores, load_imported},
 };
 use keyraft_crypto::password::Hasher;
+use keyraft_macros::boxed_future;
 use keyraft_management::{realms::check::check_own_attributes, workflow_runs::approve_imported};
 use keyraft_model::UnixMs;
 use keyraft_realm::{
@@ -47,7 +48,7 @@ impl Prepared {
     /// Lets the realm's workflows run, once its users are written.
     pub(super) async fn approve_workflows(&self, tx: &keyraft_store::Tx) -> Result<(), Error> {
         let parts = &self.data.parts;
-        Box::pin(approve_imported(tx, &parts.realm.id, &parts.components, self.now)).await
+        approve_imported(tx, &parts.realm.id, &parts.components, self.now).await
     }
 
     /// Voids what the realm's keys have signed so far, because a file does not say what was spent or revoked.
@@ -65,6 +66,7 @@ impl Prepared {
 ///
 /// # Errors
 /// [`Error::Invalid`] with the JSON path of an invalid value; [`Error::Busy`].
+#[boxed_future]
 pub(super) async fn prepare(
     hasher: &Hasher,
     source: ImportSource,

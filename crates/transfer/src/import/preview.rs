@@ -63,7 +63,7 @@ impl ImportPreview {
         let source =
             ImportSource { masked_secrets: MaskedSecrets::Keep, scripts, themes, ..representation.into() };
         let Prepared { data, report, .. } =
-            Box::pin(prepare(hasher, source, now, &TransferProgress::default())).await?;
+            prepare(hasher, source, now, &TransferProgress::default()).await?;
         let called_urls = called_urls::of(&data);
         let mut view = RealmView::of(data.parts);
         view.scripts = scripts;
@@ -83,7 +83,7 @@ impl ImportPreview {
     ) -> Result<(Self, TrialRealm), Error> {
         skip_costly_parts(&mut source.representation);
         let Prepared { data, mut report, stream, .. } =
-            Box::pin(prepare(hasher, source, now, &TransferProgress::default())).await?;
+            prepare(hasher, source, now, &TransferProgress::default()).await?;
         let mut person = TrialPerson::default();
         if let Some(stream) = stream {
             report.add_streamed(&data, stream.findings(|user| person.consider(user)).await?);

@@ -5,6 +5,7 @@ use std::sync::{Mutex, PoisonError};
 use futures::future::BoxFuture;
 use indexmap::IndexMap;
 use keyraft_core::{Error, RealmView, authorization::resource_servers::settings::without_json};
+use keyraft_macros::boxed_future;
 use keyraft_store::keycloak::KeycloakSnapshot;
 
 use super::{
@@ -32,6 +33,7 @@ pub(super) struct Plan<'a> {
 
 impl<'a> Plan<'a> {
     /// Builds and checks a realm, and writes nothing.
+    #[boxed_future]
     pub(super) async fn check(
         options: &MigrationOptions<'a>,
         snapshot: Option<&'a KeycloakSnapshot>,
@@ -84,6 +86,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Writes the realm, which must be closed.
+    #[boxed_future]
     pub(super) async fn write(mut self, options: &MigrationOptions<'_>) -> Result<RealmReport, Error> {
         let cx = &self.cx;
         let staged = &mut self.staged;

@@ -12,13 +12,10 @@ mod tests;
 mod upstream;
 mod writer;
 
-use futures::{
-    TryFutureExt as _, TryStreamExt as _,
-    future::{BoxFuture, try_join},
-    stream::BoxStream,
-};
+use futures::{TryFutureExt as _, TryStreamExt as _, future::try_join, stream::BoxStream};
 use keyraft_cluster::session::SessionKind;
 use keyraft_core::Error;
+use keyraft_macros::boxed_future;
 use keyraft_store::keycloak::{KeycloakSnapshot, sessions as keycloak};
 
 use self::{leftovers::KeySet, writer::Writer};
@@ -42,36 +39,32 @@ const LISTED_BATCH: usize = 500;
 ///
 /// # Errors
 /// The error of a database or of `listed`. No session is removed before all of Keycloak's have been read.
-pub fn sync<'a>(
-    cx: &'a MigrationContext<'_>,
-    listed: Option<ListedPages<'a>>,
-) -> BoxFuture<'a, Result<Counts, Error>> {
-    Box::pin(async move {
-        let executions = match cx.snapshot {
-            Some(snapshot) => keycloak::executions(snapshot, &cx.realm.id).await?,
-            None => Vec::new(),
-        };
-        let mut writer = Writer::new(cx, executions);
-        let is_listed = listed.is_some();
-        let lacks_rows = match listed {
-            Some(pages) => move_listed(cx, pages, &mut writer).await?,
-            None => false,
-        };
-        let mut is_persistent = false;
-        if let Some(snapshot) = cx.snapshot {
-            is_persistent = !lacks_rows && keycloak::has_online(snapshot).await?;
-            move_stored(cx, snapshot, is_listed, !is_persistent, &mut writer).await?;
-        }
-        if !writer.has_read_online && !is_persistent {
-            cx.note(if is_listed {
+#[boxed_future]
+pub async fn sync(cx: &MigrationContext<'_>, listed: Option<ListedPages<'_>>) -> Result<Counts, Error> {
+    let executions = match cx.snapshot {
+        Some(snapshot) => keycloak::executions(snapshot, &cx.realm.id).await?,
+        None => Vec::new(),
+    };
+    let mut writer = Writer::new(cx, executions);
+    let is_listed = listed.is_some();
+    let lacks_rows = match listed {
+        Some(pages) => move_listed(cx, pages, &mut writer).await?,
+        None => false,
+    };
+    let mut is_persistent = false;
+    if let Some(snapshot) = cx.snapshot {
+        is_persistent = !lacks_rows && keycloak::has_online(snapshot).await?;
+        move_stored(cx, snapshot, is_listed, !is_persistent, &mut writer).await?;
+    }
+    if !writer.has_read_online && !is_persistent {
+        cx.note(if is_listed {
                 "No online session was found."
             } else {
                 "No online session was found in Keycloak's database. If users are signed in, their sessions live only in \
                  Infinispan: add --keycloak-url while Keycloak runs without traffic, or they must sign in again."
             });
-        }
-        writer.finish().await
-    })
+    }
+    writer.finish().await
 }
 
 async fn move_stored(

@@ -20,8 +20,10 @@ async fn rejected_change_writes_no_admin_event() {
         for _ in 0..2 {
             // The view is stale, so that the database rejects the second group.
             let made = core.admin().create_group(&actor, &realm, None, &group).await;
-            let events =
-                core.admin().list_admin_events(&Actor::system(), &realm, &AdminFilter::default(), 0, 9).await;
+            let events = core
+                .admin()
+                .list_admin_events(&core.system_actor(), &realm, &AdminFilter::default(), 0, 9)
+                .await;
             outcomes.push((made.is_ok(), events.expect("reads").len()));
         }
 
@@ -45,7 +47,7 @@ async fn creation_event_path_ends_with_the_new_id() {
         let user = core.admin().create_user(&actor, &realm, &input).await.expect("creates");
 
         let events =
-            core.admin().list_admin_events(&Actor::system(), &realm, &AdminFilter::default(), 0, 9).await;
+            core.admin().list_admin_events(&core.system_actor(), &realm, &AdminFilter::default(), 0, 9).await;
         let path = Some(format!("users/{}", user.id));
         assert!(events.expect("reads").iter().any(|event| event.resource_path == path), "{name}");
     }

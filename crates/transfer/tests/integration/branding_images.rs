@@ -23,7 +23,7 @@ async fn images_are_limited_and_unused_ones_are_deleted_after_a_week() {
     });
     let realm = realm.as_object().expect("an object").clone();
     import::create_realm(&core.store, &core.hasher, realm, UnixMs(0)).await.expect("imports");
-    let actor = Actor::system();
+    let actor = core.system_actor();
     let realm = core.realm("lab").await.expect("reads").expect("exists");
     let upload =
         async |number| core.admin().upload_branding_image(&actor, &realm, "", file(number).as_bytes()).await;

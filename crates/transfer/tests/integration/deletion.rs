@@ -66,7 +66,7 @@ async fn large_role_group_and_organization_are_deleted_with_one_event() {
     for database in TestDatabase::each(&folder) {
         let core = node(&database, &folder.join(database.name()), None).await;
         let id = &RealmId::from("lab");
-        let by = Actor::system();
+        let by = core.system_actor();
         add_users(&core, id).await;
         let audited = audited_administrator(&core).await;
         let realm = core.realm("lab").await.expect("reads").expect("is there");
@@ -92,7 +92,7 @@ async fn large_role_group_and_organization_are_deleted_with_one_event() {
         );
         let realm = core.realm("lab").await.expect("reads").expect("exists");
         let events =
-            core.admin().list_admin_events(&Actor::system(), &realm, &AdminFilter::default(), 0, 9).await;
+            core.admin().list_admin_events(&core.system_actor(), &realm, &AdminFilter::default(), 0, 9).await;
         assert_eq!(events.expect("reads").len(), 1);
         stop(core).await;
     }
@@ -106,7 +106,7 @@ async fn a_role_imported_with_its_old_id_is_not_held_by_cached_users() {
     let core = node(&database, &folder.join("node"), None).await;
     let id = &RealmId::from("lab");
     let alice = &"alice".into();
-    let by = Actor::system();
+    let by = core.system_actor();
     let role = Role { id: "role".into(), name: "role".into(), ..Role::default() };
     let granted = core.store.write(async |tx| {
         roles::insert(&tx, id, &role).await?;

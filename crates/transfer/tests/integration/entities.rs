@@ -59,7 +59,7 @@ async fn clearing_a_realm_cache_affects_every_node() {
         let again = there.realm("lab").await.expect("reads").expect("is");
         assert!(std::sync::Arc::ptr_eq(&known, &again), "it is served from memory");
 
-        here.admin().clear_cache(&Actor::system(), &realm, CacheKind::Realm).await.expect("tells");
+        here.admin().clear_cache(&here.system_actor(), &realm, CacheKind::Realm).await.expect("tells");
 
         assert!(shared.change_of("whole", &realm.id, "lab").is_some());
         let fresh = there.realm("lab").await.expect("reads").expect("is");
@@ -96,7 +96,7 @@ async fn reassigned_username_and_credential_apply_on_other_nodes_at_once() {
         here.change_user(&realm, &bob, |user| user.username = "alice".to_owned()).await.expect("renames");
         assert_eq!((who("alice").await, who("bob").await), (Some(bob), None));
 
-        here.delete_credential(&Actor::system(), &realm, &alice, &password.id).await.expect("deletes");
+        here.delete_credential(&here.system_actor(), &realm, &alice, &password.id).await.expect("deletes");
         assert_eq!(there.credentials(lab, &alice).await.expect("reads"), []);
         there.store.close().await;
         stop(here).await;

@@ -26,7 +26,7 @@ async fn filter_by_entered_name_reads_a_limited_number_of_events() {
         let filter =
             EventFilter { entered_name: Some("Lena".into()), to: Some(UnixMs(to)), ..EventFilter::default() };
         let found =
-            core.admin().list_events(&Actor::system(), &realm, filter, &[], 0, 10).await.expect("lists");
+            core.admin().list_events(&core.system_actor(), &realm, filter, &[], 0, 10).await.expect("lists");
         assert_eq!(found.iter().map(|stored| stored.id.as_str()).collect::<Vec<_>>(), expected);
     }
     stop(core).await;

@@ -45,7 +45,7 @@ async fn alice(core: &Core) -> User {
 async fn concurrent_flag_update_does_not_restore_an_old_email_address() {
     each_database(async |core| {
         let realm = core.realm("lab").await.expect("reads").expect("is there");
-        let by = Actor::system();
+        let by = core.system_actor();
         let id = UserId::from("alice");
         for round in 0..ROUNDS {
             let seen = core.user(&realm, &id).await.expect("reads").expect("is there");
@@ -73,7 +73,7 @@ async fn concurrent_flag_update_does_not_restore_an_old_email_address() {
 async fn own_profile_update_keeps_concurrently_changed_fields() {
     each_database(async |core| {
         let realm = core.realm("lab").await.expect("reads").expect("is there");
-        let by = Actor::system();
+        let by = core.system_actor();
         let id = UserId::from("alice");
         for round in 0..ROUNDS {
             let seen = core.user(&realm, &id).await.expect("reads").expect("is there");
@@ -109,7 +109,7 @@ async fn own_profile_update_keeps_concurrently_changed_fields() {
 async fn concurrent_mappers_with_the_same_name_add_only_one() {
     each_database(async |core| {
         let realm = core.realm("lab").await.expect("reads").expect("is there");
-        let by = Actor::system();
+        let by = core.system_actor();
         let scope = parsed(&json!({"name": "office", "protocol": "openid-connect"}));
         let scope = core.admin().create_client_scope(&by, &realm, &scope).await.expect("makes");
         let realm = core.realm("lab").await.expect("reads").expect("is there");
@@ -146,13 +146,17 @@ async fn concurrent_description_update_does_not_undo_a_rename() {
     each_database(async |core| {
         let realm = core.realm("lab").await.expect("reads").expect("is there");
         let scope = parsed(&json!({"name": "office", "protocol": "openid-connect"}));
-        let id = core.admin().create_client_scope(&Actor::system(), &realm, &scope).await.expect("makes").id;
+        let id =
+            core.admin().create_client_scope(&core.system_actor(), &realm, &scope).await.expect("makes").id;
         let seen = core.realm("lab").await.expect("reads").expect("is there");
 
         let renamed = parsed(&json!({"name": "desk"}));
-        core.admin().update_client_scope(&Actor::system(), &seen, &id, &renamed).await.expect("changes");
+        core.admin().update_client_scope(&core.system_actor(), &seen, &id, &renamed).await.expect("changes");
         let described = parsed(&json!({"description": "where people sit"}));
-        core.admin().update_client_scope(&Actor::system(), &seen, &id, &described).await.expect("changes");
+        core.admin()
+            .update_client_scope(&core.system_actor(), &seen, &id, &described)
+            .await
+            .expect("changes");
 
         let realm = core.realm("lab").await.expect("reads").expect("is there");
         let scope = realm.scopes.get(&id).expect("is there");
@@ -165,7 +169,7 @@ async fn concurrent_description_update_does_not_undo_a_rename() {
 async fn concurrent_group_moves_never_create_a_cycle() {
     each_database(async |core| {
         let realm = core.realm("lab").await.expect("reads").expect("is there");
-        let by = Actor::system();
+        let by = core.system_actor();
         for round in 0..ROUNDS {
             let made = async |name: &str| {
                 let input = GroupRepresentation {
@@ -198,7 +202,7 @@ async fn concurrent_group_moves_never_create_a_cycle() {
 async fn provider_is_linked_only_to_existing_organizations() {
     each_database(async |core| {
         let admin = core.admin();
-        let by = Actor::system();
+        let by = core.system_actor();
         let latest = async || core.realm("lab").await.expect("reads").expect("is there");
         let create = async |name: &str| {
             let input = parsed(&json!({"name": name}));
@@ -246,7 +250,7 @@ async fn provider_is_linked_only_to_existing_organizations() {
 async fn mapper_does_not_outlive_its_provider() {
     each_database(async |core| {
         let admin = core.admin();
-        let by = Actor::system();
+        let by = core.system_actor();
         let latest = async || core.realm("lab").await.expect("reads").expect("is there");
         admin
             .create_identity_provider(&by, &*latest().await, &parsed(&provider("hub")))
@@ -272,7 +276,7 @@ async fn mapper_does_not_outlive_its_provider() {
 async fn role_does_not_outlive_its_client() {
     each_database(async |core| {
         let admin = core.admin();
-        let by = Actor::system();
+        let by = core.system_actor();
         let latest = async || core.realm("lab").await.expect("reads").expect("is there");
         for round in 0..ROUNDS {
             let seen = latest().await;

@@ -108,7 +108,7 @@ async fn nodes(database: &TestDatabase, folder: &Folder, size: usize) -> [Core; 
 /// Runs an admin operation on random entities. Returns `None` if it has none to work on, or is refused.
 async fn operate(core: &Core, realm: &RealmView, kind: usize, random: &mut Random) -> Option<()> {
     let admin = core.admin();
-    let by = &Actor::system();
+    let by = &core.system_actor();
     let shop = ClientUuid::from("shop");
     let [group, parent] = [(); 2]
         .map(|()| random.pick(realm.groups.iter().chain(realm.organization_groups.iter()), |one| &one.name));
@@ -199,7 +199,7 @@ const KINDS_OF_PROVIDERS: usize = 14;
 /// Like [`operate`], for identity providers and their mappers.
 async fn operate_on_provider(core: &Core, realm: &RealmView, kind: usize, random: &mut Random) -> Option<()> {
     let admin = core.admin();
-    let by = &Actor::system();
+    let by = &core.system_actor();
     let name = format!("n{}", random.below(1 << 30));
     let provider = random.pick(realm.identity_providers.iter(), |one| &one.alias);
     let mapper =
@@ -400,7 +400,7 @@ async fn disk_cache_serves_a_large_realm_from_its_changes_and_never_stale() {
     }
     let realm = lab(&here).await;
     let role = realm.roles.iter().last().expect("exists");
-    here.admin().delete_role(&Actor::system(), &realm, role).await.expect("deletes");
+    here.admin().delete_role(&here.system_actor(), &realm, role).await.expect("deletes");
     let fresh = loaded(&here).await;
 
     server.stop();
@@ -455,7 +455,9 @@ async fn master_follows_new_replaced_and_deleted_realms_without_reading_the_othe
 
         for name in ["b", "a", "a", "b"] {
             match here.realm(name).await.expect("reads") {
-                Some(realm) => here.admin().delete_realm(&Actor::system(), &realm).await.expect("deletes"),
+                Some(realm) => {
+                    here.admin().delete_realm(&here.system_actor(), &realm).await.expect("deletes")
+                }
                 None => put(name).await,
             }
 

@@ -44,7 +44,7 @@ async fn revisions_are_listed_by_path_and_deleted_with_their_user() {
     for database in TestDatabase::each(&folder) {
         fill(&store(&database).await).await;
         let core = node(&database, &folder.join(database.name()), None).await;
-        let actor = Actor::system();
+        let actor = core.system_actor();
         let realm = core.realm("lab").await.expect("reads").expect("exists");
         let about = |path: &str, user: Option<&str>| Revision {
             id: path.into(),

@@ -27,7 +27,7 @@ async fn pasted_saml_response_is_explained_with_every_failed_check() {
     let database = TestDatabase::File(folder.join("k.db"));
     fill(&store(&database).await).await;
     let core = node(&database, &folder.join(database.name()), None).await;
-    let actor = Actor::system();
+    let actor = core.system_actor();
     let realm = core.realm("lab").await.expect("reads").expect("exists");
     let config = json!({ "singleSignOnServiceUrl": "https://idp.test/sso" });
     let provider = json!({ "alias": "up", "providerId": "saml", "config": config });

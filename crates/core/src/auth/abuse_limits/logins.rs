@@ -8,6 +8,7 @@ use std::hash::{BuildHasher as _, RandomState};
 
 use keyraft_cluster::{ClusterView, command::AttemptOutcome};
 use keyraft_crypto::Secret;
+use keyraft_macros::boxed_future;
 use keyraft_model::UnixMs;
 use quick_cache::sync::Cache;
 
@@ -46,6 +47,7 @@ impl Core {
     /// Lets a credential check begin. Returns `None` if the limit does not apply to `ip`.
     ///
     /// `password` has the username as it was typed: using the user's id would reveal which names are one account.
+    #[boxed_future]
     pub(crate) async fn begin_limited_login(
         &self,
         realm: &RealmView,
@@ -73,17 +75,16 @@ impl Core {
         result: CredentialCheck,
     ) -> Result<CredentialCheck, Error> {
         let Some(login) = login else { return Ok(result) };
-        // Boxed to keep the futures of all logins small.
-        if Box::pin(self.is_within_limit(&login, matches!(result, CredentialCheck::Valid(_)))).await? {
+        if self.is_within_limit(&login, matches!(result, CredentialCheck::Valid(_))).await? {
             return Ok(result);
         }
         if let CredentialCheck::Valid(attempt) = result {
-            Box::pin(attempts::settle(&self.sessions, attempt.reservation, AttemptOutcome::Released, ""))
-                .await?;
+            attempts::settle(&self.sessions, attempt.reservation, AttemptOutcome::Released, "").await?;
         }
         Err(refuse())
     }
 
+    #[boxed_future]
     async fn is_within_limit(&self, login: &LimitedLogin, is_valid: bool) -> Result<bool, Error> {
         let LimitedLogin { counter, view, password } = login;
         let recent = &self.recent_failures.counted_until;

@@ -43,7 +43,7 @@ impl Core {
             Request { action: Action::SelfService, realm, ip: Ipv4Addr::UNSPECIFIED.into(), user: None };
         let Some(mut counter) = Counter::of(request, limit) else { return Ok(()) };
         counter.name.extend(["|", limit.name(), "|", organization.as_str()]);
-        let Some(reached) = Box::pin(self.count_all(&[counter])).await? else { return Ok(()) };
+        let Some(reached) = self.count_all(&[counter]).await? else { return Ok(()) };
         note_refusal(reached);
         Err(Error::RateLimited)
     }

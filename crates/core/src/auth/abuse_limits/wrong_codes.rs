@@ -6,6 +6,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use keyraft_cluster::ClusterView;
+use keyraft_macros::boxed_future;
 use keyraft_model::{UserId, credential_type};
 
 use super::{Action, Request, counters::Counter, note_refusal, settings::Limit};
@@ -90,6 +91,7 @@ impl Core {
     }
 
     /// Lets a user who has too many wrong OTPs start anew. The caller checks that an administrator may unlock them.
+    #[boxed_future]
     pub async fn lift_otp_limit(&self, realm: &RealmView, user: &UserId) -> Result<(), Error> {
         if !self.is_at_otp_limit(realm, user).await? {
             return Ok(());

@@ -1,5 +1,6 @@
 //! Proves from a user's password that a link is unused, for a Keycloak that did not store which links were used.
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Credential, Requirement, UnixMs, User, action_id::UPDATE_PASSWORD, credential_type::PASSWORD,
 };
@@ -10,6 +11,7 @@ use crate::{
 };
 
 /// Whether completing the link would have replaced a password that the user still has.
+#[boxed_future]
 pub(super) async fn is_unused(core: &Core, realm: &RealmView, link: &ActionToken) -> Result<bool, Error> {
     let Some(user) = core.user(realm, &link.sub.as_str().into()).await? else { return Ok(false) };
     let credentials = core.credentials(&realm.id, &user.user.id).await?;

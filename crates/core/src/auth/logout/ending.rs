@@ -6,6 +6,7 @@ use keyraft_cluster::{
     command::{EndAndNotify, EndUser, FenceScope, NotificationTargets},
     session::{InternalSid, SessionKind, UserSession},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, ClientUuid, UserId};
 
 use super::{BOTH_KINDS, InformedClients, Names, listens, notification};
@@ -23,6 +24,7 @@ pub async fn end(
 }
 
 /// Like [`end`], without notifying the clients that are informed in another way.
+#[boxed_future]
 pub async fn end_except(
     core: &Core,
     realm: &RealmView,
@@ -51,6 +53,7 @@ pub async fn end_except(
 }
 
 /// Like [`end`] for several sessions at once.
+#[boxed_future]
 pub async fn end_several(
     core: &Core,
     realm: &RealmView,

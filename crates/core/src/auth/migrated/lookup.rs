@@ -8,6 +8,7 @@ use keyraft_cluster::{
     handle,
     session::{InternalSid, SessionKind, UserSession},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{RealmId, UserId};
 use keyraft_store::migrated_sessions;
 
@@ -73,7 +74,7 @@ pub(in crate::auth) async fn find(
     used: Option<&SessionUse>,
 ) -> Result<(ClusterView, Option<Arc<UserSession>>), Error> {
     let (view, found) = if named.may_be_renamed(realm) {
-        Box::pin(search(sessions, realm, named, kind, used)).await?
+        search(sessions, realm, named, kind, used).await?
     } else {
         sessions.cluster.find(named.sid, kind, used).await?
     };
@@ -81,6 +82,7 @@ pub(in crate::auth) async fn find(
 }
 
 /// Tries the ids in an order that reads the lookup table only after every other way has failed.
+#[boxed_future]
 async fn search(
     sessions: &Sessions,
     realm: &RealmView,

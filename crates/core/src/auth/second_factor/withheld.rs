@@ -3,6 +3,7 @@
 //!
 //! Prevents a bypass of that requirement: an API that verifies tokens by itself would accept a weaker client's token.
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{HasSettings as _, client_attribute::SECOND_FACTOR_GUARDS_TOKENS};
 
 use crate::{
@@ -12,6 +13,7 @@ use crate::{
 impl Core {
     /// Returns the `client_id` of each client whose roles and audience wait for the user's second factor. It looks among
     /// the owners of the granted roles, and among the `audiences` that mappers name.
+    #[boxed_future]
     pub async fn withheld_clients(
         &self,
         realm: &RealmView,
@@ -25,7 +27,7 @@ impl Core {
         }
         let mut named = Vec::new();
         for audience in audiences {
-            named.extend(Box::pin(self.client_of_audience(realm, audience)).await?);
+            named.extend(self.client_of_audience(realm, audience).await?);
         }
         let mut withheld = Vec::new();
         for view in owners.clients().iter().chain(&named) {

@@ -8,6 +8,7 @@ use keyraft_cluster::{
     command::{Command, HandleHash, MoveForward, SessionUse},
     session::{InternalSid, SessionKind, UserSession},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{ClientUuid, RealmId, UserId};
 use keyraft_realm::limits;
 
@@ -132,6 +133,7 @@ impl Sessions {
     ///
     /// # Errors
     /// As [`Sessions::find`].
+    #[boxed_future]
     pub async fn find_named(
         &self,
         realm: &RealmView,
@@ -155,7 +157,7 @@ impl Sessions {
     ) -> Result<Option<Arc<UserSession>>, Error> {
         match find_in(view, realm, named, kind) {
             Some(session) => Ok(Some(session)),
-            None => Box::pin(self.find_named(realm, named, kind)).await,
+            None => self.find_named(realm, named, kind).await,
         }
     }
 
@@ -180,9 +182,10 @@ impl Sessions {
                 return Ok(Some(session));
             }
         }
-        Box::pin(self.find_used(realm, named, kind, used)).await
+        self.find_used(realm, named, kind, used).await
     }
 
+    #[boxed_future]
     async fn find_used(
         &self,
         realm: &RealmView,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::{SessionNotes, UserSession};
+use keyraft_macros::boxed_future;
 use keyraft_model::{Client, UnixMs};
 use keyraft_realm::admin_roles::{MASTER, Permission, Principal};
 
@@ -65,6 +66,7 @@ pub(in crate::auth) fn notes(principal: &Principal) -> SessionNotes {
 }
 
 impl Core {
+    #[boxed_future]
     pub(super) async fn check_impersonator(
         &self,
         realm: &RealmView,
@@ -97,6 +99,7 @@ impl Core {
     }
 
     /// Returns the impersonator with their realm, which is the session's own or `master`.
+    #[boxed_future]
     async fn find_impersonator(
         &self,
         realm: &RealmView,
@@ -118,6 +121,7 @@ impl Core {
     }
 
     /// Whether the impersonator still has the permission, and every permission that the user has gained since.
+    #[boxed_future]
     async fn may_still_impersonate(
         &self,
         realm: &RealmView,

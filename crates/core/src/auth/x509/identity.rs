@@ -91,7 +91,7 @@ impl Core {
             return Ok(Err(X509Refusal::NoUser));
         }
         let query = UserQuery { attributes: names.into_iter().zip(values).collect(), ..UserQuery::default() };
-        let mut found = Box::pin(self.list_with_directories(realm, &query, 0, MAX_CANDIDATES)).await?;
+        let mut found = self.list_with_directories(realm, &query, 0, MAX_CANDIDATES).await?;
         let is_cut = i64::try_from(found.len()) == Ok(MAX_CANDIDATES);
         found.retain(|user| query.attributes.iter().all(|(name, value)| has_value(user, name, value)));
         Ok(match &found[..] {

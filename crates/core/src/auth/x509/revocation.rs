@@ -10,6 +10,7 @@ use keyraft_crypto::{
     },
     random,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{HasSettings as _, RealmId, setting::x509_config};
 use keyraft_realm::flows::providers::ExecutionConfig;
 
@@ -31,6 +32,7 @@ pub(super) struct Revocation<'a> {
 }
 
 impl Revocation<'_> {
+    #[boxed_future]
     pub(super) async fn check(&self) -> Result<(), String> {
         let [certificate, issuer, ..] = self.path else {
             return Err("The certificate has no issuer.".into());

@@ -5,8 +5,8 @@
 
 use std::{borrow::Cow, sync::Arc};
 
-use futures::future::BoxFuture;
 use keyraft_authz::{PolicySet, PolicySetEdit};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Client, ClientUuid, EntityKind, RealmId, UserId,
     authorization::{AuthorizationEntity, ResourceServer},
@@ -141,16 +141,10 @@ pub async fn install_empty(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> Res
 }
 
 /// Gives a new client the resource server that `json` describes, or fails for anything that it cannot resolve.
-pub fn install<'a>(
-    tx: &'a Tx,
-    realm: &'a RealmView,
-    client: &'a ClientUuid,
-    json: &'a Value,
-) -> BoxFuture<'a, Result<(), Error>> {
-    Box::pin(async move {
-        let view = view_in(tx, &realm.id, realm.scripts).await?;
-        Ok(Conversion::of(tx, &view, client, json, ImportMode::Strict).await?.store(tx, &realm.id).await?)
-    })
+#[boxed_future]
+pub async fn install(tx: &Tx, realm: &RealmView, client: &ClientUuid, json: &Value) -> Result<(), Error> {
+    let view = view_in(tx, &realm.id, realm.scripts).await?;
+    Ok(Conversion::of(tx, &view, client, json, ImportMode::Strict).await?.store(tx, &realm.id).await?)
 }
 
 /// Gives a client the resource server that an earlier release has stored or switched on, unless it has one.
@@ -230,35 +224,34 @@ async fn names_in(
 
 /// Gives imported clients their resource servers, after all that policies may name has been written. Returns the lines
 /// for the import report.
-pub fn install_imported<'a>(
-    tx: &'a Tx,
-    realm: &'a RealmId,
-    imported: &'a [ClientData],
+#[boxed_future]
+pub async fn install_imported(
+    tx: &Tx,
+    realm: &RealmId,
+    imported: &[ClientData],
     scripts: ScriptCatalog,
-) -> BoxFuture<'a, Result<Vec<String>, Error>> {
-    Box::pin(async move {
-        let mut lines = Vec::new();
-        if !imported.iter().any(|entry| is_enabled(&entry.client)) {
-            return Ok(lines);
+) -> Result<Vec<String>, Error> {
+    let mut lines = Vec::new();
+    if !imported.iter().any(|entry| is_enabled(&entry.client)) {
+        return Ok(lines);
+    }
+    let view = view_in(tx, realm, scripts).await?;
+    for ClientData { client, .. } in imported {
+        if !is_enabled(client) {
+            continue;
         }
-        let view = view_in(tx, realm, scripts).await?;
-        for ClientData { client, .. } in imported {
-            if !is_enabled(client) {
-                continue;
-            }
-            let converted = Conversion::leniently(tx, &view, client).await?;
-            converted.store(tx, realm).await?;
-            if !converted.is_converted
-                && let Some(found) = clients::find(tx, realm, &client.id).await?
-            {
-                clients::update(tx, realm, client, found.ver).await?;
-            }
-            lines.extend(
-                converted.problems.iter().map(|problem| format!("client {:?}: {problem}", client.client_id)),
-            );
+        let converted = Conversion::leniently(tx, &view, client).await?;
+        converted.store(tx, realm).await?;
+        if !converted.is_converted
+            && let Some(found) = clients::find(tx, realm, &client.id).await?
+        {
+            clients::update(tx, realm, client, found.ver).await?;
         }
-        Ok(lines)
-    })
+        lines.extend(
+            converted.problems.iter().map(|problem| format!("client {:?}: {problem}", client.client_id)),
+        );
+    }
+    Ok(lines)
 }
 
 /// Returns the lines of [`install_imported`] without a database. Every user that a policy names is taken to exist.
@@ -283,24 +276,20 @@ pub fn preview_imported(realm: &RealmView, imported: &[ClientData]) -> Result<Ve
 }
 
 /// Sets the field of each client to be exported. Settings that have not been converted are exported as they came.
-pub fn attach<'a>(
-    tx: &'a Tx,
-    parts: &'a RealmParts,
-    exported: &'a mut [ClientData],
-) -> BoxFuture<'a, Result<(), StoreError>> {
-    Box::pin(async move {
-        if !exported.iter().any(|entry| is_enabled(&entry.client)) {
-            return Ok(());
-        }
-        let realm = RealmView::of(parts.clone());
-        for ClientData { client, .. } in exported {
-            attach_to(tx, &realm, client).await?;
-        }
-        Ok(())
-    })
+#[boxed_future]
+pub async fn attach(tx: &Tx, parts: &RealmParts, exported: &mut [ClientData]) -> Result<(), StoreError> {
+    if !exported.iter().any(|entry| is_enabled(&entry.client)) {
+        return Ok(());
+    }
+    let realm = RealmView::of(parts.clone());
+    for ClientData { client, .. } in exported {
+        attach_to(tx, &realm, client).await?;
+    }
+    Ok(())
 }
 
 /// Like [`attach`], for one client.
+#[boxed_future]
 pub async fn attach_to(tx: &Tx, realm: &RealmView, client: &mut Client) -> Result<(), StoreError> {
     let found =
         if is_enabled(client) { Revision::read(tx, &realm.id, &client.id, None).await? } else { None };
@@ -324,15 +313,10 @@ pub(crate) async fn policy_set(
 }
 
 /// Gives a restored client the resource server that [`attach_to`] described. Returns what differs now, as sentences.
-pub fn reinstall<'a>(
-    tx: &'a Tx,
-    realm: &'a RealmView,
-    client: &'a Client,
-) -> BoxFuture<'a, Result<Vec<String>, Error>> {
-    Box::pin(async move {
-        let view = view_in(tx, &realm.id, realm.scripts).await?;
-        let conversion = Conversion::leniently(tx, &view, client).await?;
-        conversion.store(tx, &realm.id).await?;
-        Ok(conversion.problems)
-    })
+#[boxed_future]
+pub async fn reinstall(tx: &Tx, realm: &RealmView, client: &Client) -> Result<Vec<String>, Error> {
+    let view = view_in(tx, &realm.id, realm.scripts).await?;
+    let conversion = Conversion::leniently(tx, &view, client).await?;
+    conversion.store(tx, &realm.id).await?;
+    Ok(conversion.problems)
 }

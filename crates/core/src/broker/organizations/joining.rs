@@ -3,6 +3,7 @@
 //! A link in the form of Keycloak 26.7 makes every such user a member. One in the form of 26.8 does so only for a verified
 //! address in the organization's domains, if it has any. Until the address is verified, the user's record notes the claim.
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     EntityKind, IdentityProvider, Invitation, Membership, OrganizationId, User, UserId, action_id,
     organization_links::AutoMembership,
@@ -128,6 +129,7 @@ impl Core {
 
     /// Gives a user the memberships that waited for the verification of their address, by the rules as they are now.
     /// Returns whether the user has changed.
+    #[boxed_future]
     pub async fn add_pending_memberships(&self, realm: &RealmView, user: &User) -> Result<bool, Error> {
         if !user.email_verified || !user.extra.contains_key(PENDING) {
             return Ok(false);

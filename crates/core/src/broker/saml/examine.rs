@@ -62,7 +62,7 @@ impl Core {
         };
         let settings = SamlProviderSettings(&provider);
         let xml = Some(received.document.to_indented_xml());
-        let (response, opened) = match Box::pin(self.open_saml_response(view, settings, &received)).await {
+        let (response, opened) = match self.open_saml_response(view, settings, &received).await {
             Ok(opened) => opened,
             Err(refusal) => {
                 return Ok(Examination { xml, refusals: vec![refusal], ..Examination::default() });

@@ -8,6 +8,7 @@ use keyraft_federation::{
         identity_of, tokens_of, validity,
     },
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{IdentityProvider, text};
 use keyraft_wire::saml::{
     Error as SamlError, SamlDocument, TrustedElement,
@@ -50,6 +51,7 @@ pub enum SamlVerdict {
 
 impl Core {
     /// Checks a provider's answer, and consumes its assertion in the whole cluster if every check passes.
+    #[boxed_future]
     pub async fn accept_saml_answer(
         &self,
         realm: &RealmView,
@@ -58,7 +60,7 @@ impl Core {
         expected: ResponseExpectations<'_>,
     ) -> Result<SamlVerdict, Error> {
         let settings = SamlProviderSettings(provider);
-        let (response, encoded) = match Box::pin(self.read_answer(realm, settings, answer, expected)).await {
+        let (response, encoded) = match self.read_answer(realm, settings, answer, expected).await {
             Ok(read) => read,
             Err(refusal) => return Ok(SamlVerdict::Refused(refusal)),
         };
@@ -96,6 +98,7 @@ impl Core {
     }
 
     /// Returns the verified response, and its form as a stored token.
+    #[boxed_future]
     async fn read_answer(
         &self,
         realm: &RealmView,
@@ -114,6 +117,7 @@ impl Core {
     }
 
     /// Verifies and decrypts a response that came through the browser.
+    #[boxed_future]
     pub(super) async fn open_saml_response(
         &self,
         realm: &RealmView,
@@ -153,7 +157,7 @@ impl Core {
             None => Ok(request.to_element()),
         });
         let message = message.map_err(|error| SamlCheck::Settings.failed(error.to_string()))?;
-        let body = Box::pin(self.saml_soap_call(settings.0, url, soap::envelope(message))).await;
+        let body = self.saml_soap_call(settings.0, url, soap::envelope(message)).await;
         let body = body
             .map_err(|error| SamlCheck::Connection.failed(format!("artifact resolution failed: {error}")))?;
         let outer = soap::open(&body)?;

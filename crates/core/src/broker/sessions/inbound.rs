@@ -6,6 +6,7 @@ use keyraft_cluster::{
 };
 use keyraft_crypto::{digest, jose};
 use keyraft_federation::upstream::{LogoutToken, UpstreamError};
+use keyraft_macros::boxed_future;
 use keyraft_model::{DurationMs, IdentityProvider, setting::broker_config};
 use keyraft_store::broker_sessions::{self, BrokerSessionSelector};
 use serde_json::Value;
@@ -40,6 +41,7 @@ pub enum UpstreamLogoutError {
 
 impl Core {
     /// Ends the sessions that a logout token names, notifies their clients, and returns them.
+    #[boxed_future]
     pub async fn accept_upstream_logout(
         &self,
         realm: &RealmView,

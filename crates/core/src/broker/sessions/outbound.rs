@@ -10,6 +10,7 @@ use keyraft_federation::{
     saml::{SamlProviderSettings, is_saml},
     upstream::{LogoutRequest, logout_url},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{HasSettings as _, IdentityProvider, setting::broker_config};
 use keyraft_store::broker_sessions;
 use serde::{Deserialize, Serialize};
@@ -44,6 +45,7 @@ impl Core {
     ///
     /// Returns the visit that the browser must make, if any. An OpenID Connect provider returns `state` to
     /// `logout_response` below `issuer`.
+    #[boxed_future]
     pub async fn continue_logout_upstream(
         &self,
         realm: &RealmView,
@@ -106,6 +108,7 @@ impl Core {
         drop(tokio::time::timeout(PATIENCE, tokio::spawn(all)).await);
     }
 
+    #[boxed_future]
     async fn call_provider(&self, provider: &IdentityProvider, session: &UserSession) {
         // Without the browser's cookies, only the ID token tells the provider which session to end.
         let Some(id_token) = self.upstream_id_token(provider, session).await else { return };

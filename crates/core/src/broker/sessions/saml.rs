@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use keyraft_cluster::session::{SessionKind, UserSession};
 use keyraft_federation::saml::{NAME_ID_NOTE, SESSION_INDEX_NOTE, SamlProviderSettings, name_id_from_note};
+use keyraft_macros::boxed_future;
 use keyraft_model::IdentityProvider;
 use keyraft_store::broker_sessions::BrokerSessionSelector;
 use keyraft_wire::saml::{
@@ -95,6 +96,7 @@ impl Core {
     }
 
     /// Posts a `LogoutRequest` to a provider, as Keycloak does with `backchannelSupported`.
+    #[boxed_future]
     pub(super) async fn call_saml_provider(
         &self,
         realm: &RealmView,

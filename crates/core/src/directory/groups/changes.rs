@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
 use keyraft_federation::ldap::users::UserEntry;
+use keyraft_macros::boxed_future;
 use keyraft_model::{EntityKind, Group, GroupId, MultiAttributes, Role, RoleId, User};
 use keyraft_realm::{federation::link, representation::merge::invalid};
 
@@ -192,32 +192,31 @@ impl Core {
     ///
     /// # Errors
     /// As [`Core::change_directory_group`].
-    pub(crate) fn write_initial_memberships<'a>(
-        &'a self,
-        actor: &'a Actor,
-        realm: &'a RealmView,
-        user: &'a User,
-        groups: &'a [GroupId],
-    ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move {
-            let Some(provider) = link(user) else { return Ok(()) };
-            let holder = RolesOf::User(&user.id);
-            let roles = std::slice::from_ref(&realm.default_role);
-            if let Err(error) =
-                self.change_directory_roles(actor, realm, holder, roles, MembershipEdit::Add).await
-            {
-                log_failure(realm, provider, &error);
+    #[boxed_future]
+    pub(crate) async fn write_initial_memberships(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &User,
+        groups: &[GroupId],
+    ) -> Result<(), Error> {
+        let Some(provider) = link(user) else { return Ok(()) };
+        let holder = RolesOf::User(&user.id);
+        let roles = std::slice::from_ref(&realm.default_role);
+        if let Err(error) =
+            self.change_directory_roles(actor, realm, holder, roles, MembershipEdit::Add).await
+        {
+            log_failure(realm, provider, &error);
+        }
+        let record = UserRecord { user: user.clone(), ..UserRecord::default() };
+        for id in groups {
+            let Some(group) = realm.groups.find(id) else { continue };
+            match self.change_directory_group(actor, realm, &record, group, MembershipEdit::Add).await {
+                Err(error) if realm.default_groups.contains(id) => log_failure(realm, provider, &error),
+                other => other?,
             }
-            let record = UserRecord { user: user.clone(), ..UserRecord::default() };
-            for id in groups {
-                let Some(group) = realm.groups.find(id) else { continue };
-                match self.change_directory_group(actor, realm, &record, group, MembershipEdit::Add).await {
-                    Err(error) if realm.default_groups.contains(id) => log_failure(realm, provider, &error),
-                    other => other?,
-                }
-            }
-            Ok(())
-        })
+        }
+        Ok(())
     }
 
     /// Adds a user to the entry of `line[0]`, a group that is followed by its mapped ancestors.

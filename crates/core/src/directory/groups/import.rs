@@ -6,6 +6,7 @@ use std::{
 };
 
 use keyraft_federation::ldap::{Directory, LdapError};
+use keyraft_macros::boxed_future;
 use keyraft_model::{ClientUuid, Conflict, EntityKind, Group, GroupId, RealmId, Role, RoleId};
 use keyraft_realm::group_index::GroupIndex;
 use keyraft_store::{dependents::DependentsOwner, groups, roles};
@@ -104,7 +105,7 @@ impl Core {
         let base = settings.base(&realm)?;
         let listed = mapper.list(directory, settings.is_tree).await?;
         let nodes = tree::resolve(&listed, settings.ignores_missing).map_err(LdapError::from)?;
-        let retained = Box::pin(self.follow_changed_tree(&realm.id, settings, &nodes)).await?;
+        let retained = self.follow_changed_tree(&realm.id, settings, &nodes).await?;
         let (ids, added) = self.store_groups(&realm.id, settings, &nodes).await?;
         let mut kept: HashSet<&GroupId> = ids.iter().flatten().collect();
         for entry in &listed {
@@ -127,7 +128,7 @@ impl Core {
             // `realm` was read before the search, so a group that a login has created since is not among these.
             let missing =
                 tree::below(&realm.groups, base).filter(|group| !kept.contains(&group.id)).collect();
-            Box::pin(self.drop_groups(&realm, missing)).await?
+            self.drop_groups(&realm, missing).await?
         } else {
             (0, 0)
         };
@@ -147,6 +148,7 @@ impl Core {
     }
 
     /// Deletes groups, except those that a restricting rule depends on. Returns the numbers of deleted and kept ones.
+    #[boxed_future]
     async fn drop_groups(&self, realm: &RealmView, missing: Vec<&Group>) -> Result<(usize, usize), Error> {
         let mut dropped = Vec::new();
         let mut kept = 0;
@@ -196,8 +198,7 @@ impl Core {
         if wanted.is_empty() {
             return Ok(Vec::new());
         }
-        let retained =
-            Box::pin(self.follow_renamed_groups(&realm.id, settings, wanted.iter().collect())).await?;
+        let retained = self.follow_renamed_groups(&realm.id, settings, wanted.iter().collect()).await?;
         let mut ids: Vec<_> = wanted.iter().map(|group| retained.of(group).to_vec()).collect();
 
         let realm = self.current_realm(&realm.id).await?;
@@ -229,7 +230,7 @@ impl Core {
             }
             leaves.extend(parent.map(|leaf| (*index, leaf)));
         }
-        let retained = Box::pin(self.follow_changed_tree(&realm.id, settings, &nodes)).await?;
+        let retained = self.follow_changed_tree(&realm.id, settings, &nodes).await?;
         for (index, line) in &lines {
             ids[*index].extend(line.iter().flat_map(|group| retained.of(group)).cloned());
         }
@@ -326,7 +327,7 @@ impl Core {
         };
         let names: Vec<&str> = wanted.iter().map(|group| group.name.as_str()).collect();
         let (named, added) = self.store_roles(realm, client.as_ref(), &names).await?;
-        let retained = Box::pin(self.follow_renamed_roles(&realm.id, client.as_ref(), wanted)).await?;
+        let retained = self.follow_renamed_roles(&realm.id, client.as_ref(), wanted).await?;
 
         let mut ids = Vec::with_capacity(wanted.len());
         for (entry, named) in wanted.iter().zip(named) {

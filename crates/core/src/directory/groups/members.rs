@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use futures::future::BoxFuture;
+use keyraft_macros::boxed_future;
 use keyraft_model::{ComponentId, GroupId, RoleId};
 use keyraft_realm::federation;
 
@@ -43,24 +43,23 @@ impl MappedEntity<'_> {
 impl Core {
     /// Stores the members that only directories know, for a page that starts at `first`. A directory that fails is left
     /// out.
-    pub fn import_members<'a>(
-        &'a self,
-        realm: &'a RealmView,
-        of: MappedEntity<'a>,
+    #[boxed_future]
+    pub async fn import_members(
+        &self,
+        realm: &RealmView,
+        of: MappedEntity<'_>,
         first: i64,
-    ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move {
-            if usize::try_from(first).is_ok_and(|first| first >= MAX_MEMBERS) {
-                return Ok(());
+    ) -> Result<(), Error> {
+        if usize::try_from(first).is_ok_and(|first| first >= MAX_MEMBERS) {
+            return Ok(());
+        }
+        for provider in federation::enabled_providers(realm) {
+            match self.import_members_from(realm, &provider.id, of).await {
+                Err(error) if error.is_of_directory() => log_failure(realm, provider.id.as_str(), &error),
+                other => other?,
             }
-            for provider in federation::enabled_providers(realm) {
-                match self.import_members_from(realm, &provider.id, of).await {
-                    Err(error) if error.is_of_directory() => log_failure(realm, provider.id.as_str(), &error),
-                    other => other?,
-                }
-            }
-            Ok(())
-        })
+        }
+        Ok(())
     }
 
     async fn import_members_from(

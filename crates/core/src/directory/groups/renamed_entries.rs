@@ -8,6 +8,7 @@
 
 use std::collections::HashMap;
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{ClientUuid, Group, GroupId, JsonObject, RealmId, RoleId};
 use keyraft_store::{groups, roles};
 
@@ -101,6 +102,7 @@ fn ancestors<'a>(nodes: &[Node<'a>], mut parent: Option<usize>) -> Vec<&'a Direc
 
 impl Core {
     /// Renames or retains the groups that a rule depends on and whose entries have a new name.
+    #[boxed_future]
     pub(super) async fn follow_renamed_groups(
         &self,
         realm: &RealmId,
@@ -131,7 +133,7 @@ impl Core {
                 continue;
             }
             let changed = Group { name: entry.name.clone(), ..group.clone() };
-            if !Box::pin(self.relocate_group(&realm.id, &changed)).await? {
+            if !self.relocate_group(&realm.id, &changed).await? {
                 retained.add(entry, group.id.clone());
             }
         }
@@ -139,6 +141,7 @@ impl Core {
     }
 
     /// As [`Self::follow_renamed_groups`], for entries whose ancestors are known, so that a move is followed too.
+    #[boxed_future]
     pub(super) async fn follow_changed_tree(
         &self,
         realm: &RealmId,
@@ -146,7 +149,7 @@ impl Core {
         nodes: &[Node<'_>],
     ) -> Result<Retained<GroupId>, Error> {
         let entries = nodes.iter().map(|(entry, _)| *entry).collect();
-        let mut retained = Box::pin(self.follow_renamed_groups(realm, settings, entries)).await?;
+        let mut retained = self.follow_renamed_groups(realm, settings, entries).await?;
 
         let realm = self.current_realm(realm).await?;
         let base = settings.base(&realm)?;
@@ -173,7 +176,7 @@ impl Core {
             // Leaving a parent is meant to end what came from it, also its rules.
             if !has_own_rule(&realm, &restricting, group) {
                 self.change_group_keys(&realm.id, &[(&group.id, entry)], entry_keys::forget).await?;
-            } else if !Box::pin(self.move_below(&realm, settings, group, &above)).await? {
+            } else if !self.move_below(&realm, settings, group, &above).await? {
                 retained.add(entry, group.id.clone());
             }
         }
@@ -181,6 +184,7 @@ impl Core {
     }
 
     /// Moves a group below the groups of these entries, and creates those that are missing. Returns `false` if it cannot.
+    #[boxed_future]
     async fn move_below(
         &self,
         realm: &RealmView,
@@ -200,6 +204,7 @@ impl Core {
     }
 
     /// Gives a group the name and parent of `changed`, together with the references to it. Returns `false` if it cannot.
+    #[boxed_future]
     async fn relocate_group(&self, realm: &RealmId, changed: &Group) -> Result<bool, Error> {
         let realm = &self.current_realm(realm).await?;
         let id = &changed.id;
@@ -223,7 +228,7 @@ impl Core {
                 groups::update(&tx, &realm.id, &after, found.ver).await?;
                 let from = EntityNames::of_group(&tx, realm, &found.value).await?;
                 let to = EntityNames::of_group(&tx, realm, &after).await?;
-                Box::pin(Rename { actor, from, to, may_grant: true }.follow(&tx, realm)).await
+                Rename { actor, from, to, may_grant: true }.follow(&tx, realm).await
             })
             .await;
         match written {
@@ -277,6 +282,7 @@ impl Core {
     }
 
     /// Records the entry that each role of a client or the realm stands for, and returns the retained roles.
+    #[boxed_future]
     pub(super) async fn follow_renamed_roles(
         &self,
         realm: &RealmId,

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use keyraft_federation::ldap::{Directory, LdapError, SearchFilter};
+use keyraft_macros::boxed_future;
 use keyraft_model::{Component, Group, GroupId, Role};
 use keyraft_realm::{
     admin_roles::Permission,
@@ -72,6 +73,7 @@ fn keeps_group<'a>(
 
 impl Core {
     /// Checks that `group` may get the name and parent of `changed`.
+    #[boxed_future]
     pub async fn require_group_stays_mapped(
         &self,
         actor: &Actor,
@@ -111,6 +113,7 @@ impl Core {
     }
 
     /// Checks that a role may get another name.
+    #[boxed_future]
     pub async fn require_role_stays_mapped(
         &self,
         actor: &Actor,

@@ -9,6 +9,7 @@ use keyraft_federation::{
     kerberos::{KerberosPrincipal, KerberosService},
     ldap::SearchFilter,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Component, HasSettings as _, User, UserId, setting::directory_config, text, user_attribute,
 };
@@ -23,6 +24,7 @@ const MAX_CANDIDATES: i64 = 20;
 
 impl Core {
     /// Returns a `kerberos` provider's user, imported if need be; `None` if another user has the name or address.
+    #[boxed_future]
     pub(super) async fn user_of_principal(
         &self,
         realm: &RealmView,
@@ -38,7 +40,7 @@ impl Core {
         let inserted = async {
             self.is_free(realm, &user_profile::values_of(&user), None).await?;
             let record = UserRecord { user, ..UserRecord::default() };
-            Box::pin(self.add_user(realm, UserOrigin::Directory, record, Vec::new(), None)).await
+            self.add_user(realm, UserOrigin::Directory, record, Vec::new(), None).await
         };
         match inserted.await {
             Ok(user) => self.user(realm, &user.id).await,
@@ -54,6 +56,7 @@ impl Core {
         }
     }
 
+    #[boxed_future]
     pub(super) async fn imported_principal(
         &self,
         realm: &RealmView,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Component, CredentialSummary, EntityKind, GroupId, HasSettings as _, RefusalReason, RoleId, User, UserId,
     credential_type::{OTP, PASSWORD},
@@ -120,40 +121,35 @@ impl Core {
         self.require_no_promotion(realm, &UserRecord::default(), &record).await?;
         given.create_missing(self, realm).await?;
         self.end_orphaned_sessions(realm, Vec::from_iter(account.id())).await?;
-        Box::pin(self.add_user(realm, UserOrigin::Directory, record, otps, None)).await.map(drop)
+        self.add_user(realm, UserOrigin::Directory, record, otps, None).await.map(drop)
     }
 
     /// Updates a linked user from their store. One whom it no longer vouches for is kept, and refused until it does.
-    pub fn refresh_from_store<'a>(
-        &'a self,
-        realm: &'a RealmView,
-        record: &'a UserRecord,
-    ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move {
-            let user = &record.user;
-            let held = self.credential_summaries_stored(&realm.id, &user.id).await?;
-            let has_password = held.iter().any(|held| held.kind == PASSWORD);
-            let has_moved = has_password && !federation::is_entry_missing(user);
-            let Some(store) = federation::store_of(realm, user, has_moved) else {
-                return self.change_user(realm, &user.id, |user| federation::leave_store(realm, user)).await;
-            };
-            let found = Client::new(self, realm, &store).find(&user.username, false).await?;
-            // Prevents account takeover by a person to whom the store has given the username since.
-            let updated = match found.filter(|account| account.id().is_none_or(|id| id == user.id)) {
-                Some(account) => self.update_copy(realm, &store, &account, record, &held).await,
-                None => Err(unusable("it no longer exists")),
-            };
-            if let Some(reason) = updated.err().map(reason).transpose()?
-                && !federation::is_entry_missing(user)
-            {
-                tracing::warn!(realm = realm.name, user = %user.id, reason, "a linked user can no longer sign in");
-                self.change_user(realm, &user.id, |user| {
-                    user.extra.insert(ENTRY_MISSING.into(), true.into());
-                })
-                .await?;
-            }
-            Ok(())
-        })
+    #[boxed_future]
+    pub async fn refresh_from_store(&self, realm: &RealmView, record: &UserRecord) -> Result<(), Error> {
+        let user = &record.user;
+        let held = self.credential_summaries_stored(&realm.id, &user.id).await?;
+        let has_password = held.iter().any(|held| held.kind == PASSWORD);
+        let has_moved = has_password && !federation::is_entry_missing(user);
+        let Some(store) = federation::store_of(realm, user, has_moved) else {
+            return self.change_user(realm, &user.id, |user| federation::leave_store(realm, user)).await;
+        };
+        let found = Client::new(self, realm, &store).find(&user.username, false).await?;
+        // Prevents account takeover by a person to whom the store has given the username since.
+        let updated = match found.filter(|account| account.id().is_none_or(|id| id == user.id)) {
+            Some(account) => self.update_copy(realm, &store, &account, record, &held).await,
+            None => Err(unusable("it no longer exists")),
+        };
+        if let Some(reason) = updated.err().map(reason).transpose()?
+            && !federation::is_entry_missing(user)
+        {
+            tracing::warn!(realm = realm.name, user = %user.id, reason, "a linked user can no longer sign in");
+            self.change_user(realm, &user.id, |user| {
+                user.extra.insert(ENTRY_MISSING.into(), true.into());
+            })
+            .await?;
+        }
+        Ok(())
     }
 
     async fn update_copy(
@@ -265,7 +261,7 @@ impl Core {
         before: &UserRecord,
         after: &UserRecord,
     ) -> Result<(), Error> {
-        if Box::pin(self.furthers_promotion(realm, before, after)).await? {
+        if self.furthers_promotion(realm, before, after).await? {
             return Err(unusable("a workflow gives admin permissions by its roles, groups or attributes"));
         }
         Ok(())
@@ -273,7 +269,7 @@ impl Core {
 
     /// Prevents privilege escalation. The account is refused rather than trimmed, because a group may also restrict it.
     async fn require_no_admin_access(&self, realm: &RealmView, given: &UserRecord) -> Result<(), Error> {
-        if Box::pin(self.carries_admin_access(realm, given)).await? {
+        if self.carries_admin_access(realm, given).await? {
             return Err(unusable("its id, roles or groups would give it admin permissions"));
         }
         Ok(())

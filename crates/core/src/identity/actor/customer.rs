@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use keyraft_crypto::digest::sha256_base64url;
+use keyraft_macros::boxed_future;
 use keyraft_model::{Organization, OrganizationId, UserId, organization::self_service::SelfServicePart};
 use keyraft_realm::organization_roles::administered_by;
 
@@ -73,11 +74,13 @@ impl Core {
     }
 
     /// Whether a user has a permission that no customer has: an admin role, or one that a policy or a workflow gives.
+    #[boxed_future]
     pub async fn is_beyond_customers(&self, realm: &RealmView, record: &UserRecord) -> Result<bool, Error> {
-        let anyone = Box::pin(self.customer_actor(realm, Customer::of(&OrganizationId::default()))).await?;
+        let anyone = self.customer_actor(realm, Customer::of(&OrganizationId::default())).await?;
         Ok(!anyone.has_all_permissions_of_user(realm, record))
     }
 
+    #[boxed_future]
     async fn customer_actor(&self, realm: &RealmView, customer: Customer) -> Result<Actor, Error> {
         let now = self.now().await?;
         let admin_roles = Arc::clone(&self.management(realm).await?.admin_roles);

@@ -4,6 +4,7 @@
 
 use std::sync::{Arc, OnceLock};
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{ClientUuid, Role, RoleId};
 use keyraft_realm::admin_roles::{Permission, Principal};
 use keyraft_store::RolesOf;
@@ -27,6 +28,7 @@ pub(super) struct Delegation {
 }
 
 impl Core {
+    #[boxed_future]
     pub(super) async fn delegation(
         &self,
         principal: &Principal,

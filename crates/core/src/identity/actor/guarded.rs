@@ -10,6 +10,7 @@ mod triggers;
 use std::collections::HashSet;
 
 use keyraft_authz::PolicySet;
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     ClientUuid, GroupId, PolicyId, Role, RoleId, ScopeId, User, UserId,
     authorization::{Policy, Resource, Rule},
@@ -121,6 +122,7 @@ impl Guarded {
 
 impl Core {
     /// Whether a user's roles and groups include an admin role, or an admin permission names one of them or the user.
+    #[boxed_future]
     pub(crate) async fn carries_admin_access(
         &self,
         realm: &RealmView,

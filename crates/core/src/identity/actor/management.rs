@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{ClientUuid, RealmId};
 use keyraft_realm::admin_roles::{
     AdminRoleIndex, MASTER, Principal, Privileges, REALM_MANAGEMENT, RolePrivileges,
@@ -21,6 +22,7 @@ impl Core {
     }
 
     /// Whether a client holds admin roles. Such a client and its roles are read-only.
+    #[boxed_future]
     pub async fn is_management(&self, realm: &RealmView, client: &ClientUuid) -> Result<bool, Error> {
         Ok(self.management_clients(realm).await?.iter().any(|(_, id)| id == client))
     }
@@ -60,7 +62,7 @@ impl Core {
                 .into_iter()
                 .collect());
         }
-        if let Some(clients) = Box::pin(self.updated_management_clients(realm)).await? {
+        if let Some(clients) = self.updated_management_clients(realm).await? {
             return Ok(clients);
         }
         let all = self.list_realm_summaries().await?;
@@ -69,6 +71,7 @@ impl Core {
     }
 
     /// Updates the list of an earlier version of `master`; `None` if all realms must be read.
+    #[boxed_future]
     async fn updated_management_clients(
         &self,
         master: &RealmView,

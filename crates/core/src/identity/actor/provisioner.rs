@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     GroupId, MultiAttributes, OrganizationId, ScimToken, UnixMs, User, text, user_attribute,
 };
@@ -35,6 +36,7 @@ pub(super) struct Provisioner {
 
 impl Core {
     /// The actor for a verified token of `realm`.
+    #[boxed_future]
     pub async fn provisioner(
         &self,
         realm: &RealmView,

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use keyraft_authz::{PolicySet, evaluation::EvaluationContext};
+use keyraft_macros::boxed_future;
 use keyraft_realm::{
     admin_roles::{Permission, Principal},
     features::AdminPermissions,
@@ -53,6 +54,7 @@ impl Core {
     /// Whether `user` may be impersonated in a token exchange through `client`, by `impersonator` or else by the client
     /// itself: Keycloak's `canImpersonate(user, client)` and `canClientImpersonate`. A user with admin permissions that
     /// the impersonator lacks may not.
+    #[boxed_future]
     pub async fn may_impersonate_by_exchange(
         &self,
         realm: &Arc<RealmView>,
@@ -86,6 +88,7 @@ impl Core {
     }
 
     /// Whether a permission of version 1 grants a scope to a client, with the roles of its service account.
+    #[boxed_future]
     async fn client_is_granted(
         &self,
         realm: &RealmView,
@@ -108,6 +111,7 @@ impl Core {
 
     /// Prevents privilege escalation: whether the client, with its service account if it has one, has every admin role
     /// and fine-grained permission of the user.
+    #[boxed_future]
     async fn client_has_permissions_of(
         &self,
         realm: &Arc<RealmView>,

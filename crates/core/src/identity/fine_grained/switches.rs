@@ -1,6 +1,7 @@
 //! Reads and switches the permissions of version 1: the `management/permissions` endpoints.
 
 use keyraft_authz::{PolicySet, PolicySetEdit};
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     ClientUuid, EntityKind, GroupId, PolicyId, ResourceId, RoleId,
     authorization::{self, DecisionStrategy, Policy, Rule},
@@ -162,6 +163,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Denied`]; [`Error::NotFound`], also if the server does not run version 1.
+    #[boxed_future]
     pub async fn switch_management_permissions(
         &self,
         actor: &Actor,
@@ -190,6 +192,7 @@ impl Core {
     }
 
     /// Returns the client that holds the permissions, and the id that their names contain.
+    #[boxed_future]
     async fn locate_protected(
         &self,
         realm: &RealmView,

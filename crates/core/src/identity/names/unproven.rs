@@ -5,6 +5,7 @@
 //! else, and the owner gets an account of their own. Neither side gains anything of the other's, so no second factor is
 //! needed. `account/handover.rs` has the other half of the rule, for links that lead into the account itself.
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{OrganizationId, Realm, User, UserId, name_forms::is_same_name, text};
 use keyraft_store::users;
 
@@ -92,6 +93,7 @@ pub fn is_reserved_username(realm: &RealmView, username: &str, proved: Option<&s
 
 impl Core {
     /// Returns the users who must give up an address to its owner.
+    #[boxed_future]
     pub async fn yielding_users(
         &self,
         realm: &RealmView,

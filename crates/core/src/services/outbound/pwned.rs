@@ -3,6 +3,7 @@
 //! The service gets the first five digits of the SHA-1 hash, and lists the rest of every hash that starts with them.
 
 use keyraft_crypto::{Secret, digest, encoding};
+use keyraft_macros::boxed_future;
 use reqwest::Method;
 
 use super::{Outbound, OutboundError, UrlSource, send};
@@ -27,6 +28,7 @@ impl Outbound {
         Self { pwned_passwords, ..self }
     }
 
+    #[boxed_future]
     pub(crate) async fn is_pwned(&self, password: &Secret) -> Result<bool, PwnedError> {
         let hash = encoding::hex(&digest::sha1(password.expose().as_bytes())).to_uppercase();
         let (prefix, suffix) = hash.split_at(PREFIX_DIGITS);

@@ -6,6 +6,7 @@ use hickory_resolver::{
     Resolver,
     proto::rr::{Name, RData, RecordType},
 };
+use keyraft_macros::boxed_future;
 
 use crate::Error;
 
@@ -19,7 +20,7 @@ const MAX_NAMES: usize = 8;
 pub async fn matching(entries: Vec<&String>, ip: IpAddr) -> Result<Vec<String>, Error> {
     let ip = ip.to_canonical();
     let has_domain = entries.iter().any(|entry| entry.starts_with("*."));
-    let names = if has_domain { Box::pin(confirmed_names(ip)).await? } else { Vec::new() };
+    let names = if has_domain { confirmed_names(ip).await? } else { Vec::new() };
     let mut found = Vec::new();
     for entry in entries {
         let is_match = match entry.strip_prefix("*.") {
@@ -34,6 +35,7 @@ pub async fn matching(entries: Vec<&String>, ip: IpAddr) -> Result<Vec<String>, 
 }
 
 /// The names of an IP address that resolve back to it. Its owner can put any name into a PTR record.
+#[boxed_future]
 async fn confirmed_names(ip: IpAddr) -> Result<Vec<String>, Error> {
     let builder = Resolver::builder_tokio().map_err(|error| Error::Unavailable(Box::new(error)))?;
     let resolver = builder.build().map_err(|error| Error::Unavailable(Box::new(error)))?;

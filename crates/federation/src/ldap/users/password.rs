@@ -29,7 +29,7 @@ impl LdapUsers {
         let policy = LdapControl::PasswordPolicyRequest { criticality: false };
         let bind = bind.with(self.schema.reads_password_policy.then_some(policy));
         let pool = self.directory.pool_of(&entry.entry.dn)?;
-        let response = Box::pin(pool.bind_user(&bind)).await?;
+        let response = pool.bind_user(&bind).await?;
         if !matches!(response.message.op, LdapOp::BindResponse(_)) {
             return Err(LdapError::Invalid("the response does not fit the bind".to_owned()));
         }

@@ -117,7 +117,7 @@ async fn of_unusable_settings(db: &Db, id: &keyraft_model::RealmId) -> anyhow::R
     let Some(parts) = keyraft_store::realm_parts::load(db, id).await? else { return Ok(Vec::new()) };
     let realm = keyraft_core::RealmView::of(parts);
     let mut found = unusable_settings::of_realm(db, &realm, None).await?;
-    found.extend(Box::pin(unusable_settings::of_policies(db, id)).await?);
+    found.extend(unusable_settings::of_policies(db, id).await?);
     let name = &realm.name;
     Ok(found.iter().map(|one| Finding::warning(AREA, format!("realm {name}: {one}"), one.remedy())).collect())
 }

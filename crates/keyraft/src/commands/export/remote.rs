@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, ensure};
 use keyraft_apply::admin_client::{AdminClient, segment};
+use keyraft_macros::boxed_future;
 use keyraft_transfer::progress::{Stage, StageCounter};
 use serde_json::{Value, json};
 
@@ -27,7 +28,7 @@ pub(super) fn run(options: &Export, destination: &Destination) -> anyhow::Result
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let progress = StageCounter::default();
     let export = async {
-        let staged = Box::pin(write(&mut server, options.realm.as_deref(), destination, &progress)).await;
+        let staged = write(&mut server, options.realm.as_deref(), destination, &progress).await;
         server.sign_out().await;
         staged
     };
@@ -41,6 +42,7 @@ pub(super) fn run(options: &Export, destination: &Destination) -> anyhow::Result
     Ok(())
 }
 
+#[boxed_future]
 async fn write(
     server: &mut AdminClient,
     only: Option<&str>,

@@ -6,6 +6,7 @@ use anyhow::{Context as _, bail, ensure};
 use keyraft_apply::admin_client::AdminClient;
 use keyraft_core::{Error, services::outbound::OutboundGuard};
 use keyraft_crypto::password::Hasher;
+use keyraft_macros::boxed_future;
 use keyraft_model::component::KEY_PROVIDER;
 use keyraft_transfer::{
     import::{files::ImportSource, preview::ImportPreview},
@@ -66,10 +67,9 @@ pub(super) fn run(options: MigrateCheck) -> anyhow::Result<()> {
     let progress = MigrationProgress::default();
     let runtime = runtime(&config)?;
     let hasher = Hasher::start()?;
-    let stage = runtime.block_on(Box::pin(Stage::open(&config, hasher.clone())))?;
+    let stage = runtime.block_on(Stage::open(&config, hasher.clone()))?;
     let mut check = Check { config: &config, guard, hasher, server, stage, progress: &progress };
-    let report =
-        show_progress(|| progress.stage(), || runtime.block_on(Box::pin(check.all(exported, &realms))));
+    let report = show_progress(|| progress.stage(), || runtime.block_on(check.all(exported, &realms)));
     if let Some(server) = &mut check.server {
         runtime.block_on(server.sign_out());
     }
@@ -80,6 +80,7 @@ pub(super) fn run(options: MigrateCheck) -> anyhow::Result<()> {
 }
 
 impl Check<'_> {
+    #[boxed_future]
     async fn all(
         &mut self,
         exported: Option<Vec<ImportSource>>,
@@ -210,12 +211,12 @@ impl Check<'_> {
                         .to_owned(),
                 ),
             }
-            Box::pin(lost_claims::check(server, preview.realm(), &trial, &mut findings)).await;
+            lost_claims::check(server, preview.realm(), &trial, &mut findings).await;
         }
 
         // A large realm is not held twice while the rehearsal loads its own copy.
         drop(preview);
-        Box::pin(self.stage.rehearse(self.config, &trial, self.progress, &mut findings)).await?;
+        self.stage.rehearse(self.config, &trial, self.progress, &mut findings).await?;
         Ok(findings)
     }
 }

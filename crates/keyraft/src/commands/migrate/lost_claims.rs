@@ -9,6 +9,7 @@ use std::{
 
 use keyraft_apply::admin_client::{AdminClient, segment};
 use keyraft_core::{RealmView, auth::migrated::organization_choices};
+use keyraft_macros::boxed_future;
 use keyraft_model::{ProtocolMapper, setting::mapper_config};
 use keyraft_transfer::{import::few, migrate::trial::TrialRealm};
 use serde::Deserialize;
@@ -33,6 +34,7 @@ struct Listed {
 }
 
 /// Adds the findings about the realm that `server` has selected.
+#[boxed_future]
 pub(super) async fn check(
     server: &mut AdminClient,
     realm: &RealmView,

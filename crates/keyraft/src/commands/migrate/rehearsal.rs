@@ -24,6 +24,7 @@ use keyraft_crypto::{
     seal::MasterKeys,
 };
 use keyraft_login::{Login, protocol::LoginProtocols};
+use keyraft_macros::boxed_future;
 use keyraft_oidc::{Oidc, OpenIdConnect};
 use keyraft_realm::{error::chain, federation};
 use keyraft_store::DbSettings;
@@ -69,6 +70,7 @@ struct Loaded<'a> {
 
 impl Stage {
     /// Creates the database, for a server with the features and scripts of `config`.
+    #[boxed_future]
     pub(super) async fn open(config: &Config, hasher: Hasher) -> anyhow::Result<Self> {
         let folder = TemporaryFolder::create()
             .context("the rehearsal needs a folder for temporary files; name a writable one in TMPDIR")?;
@@ -106,6 +108,7 @@ impl Stage {
     ///
     /// # Errors
     /// Fails only if the temporary database does.
+    #[boxed_future]
     pub(super) async fn rehearse(
         &self,
         config: &Config,
@@ -138,7 +141,7 @@ impl Stage {
         let issuer =
             issuer::of(config, settings).unwrap_or_else(|| format!("{base_url}/realms/{}", settings.name));
         let loaded = Loaded { trial, realm, issuer, base_url, progress };
-        Box::pin(tokens::rehearse(self, &loaded, findings)).await?;
+        tokens::rehearse(self, &loaded, findings).await?;
         themes::rehearse(config, &loaded, findings);
         findings.untried.push(left_out(&loaded.realm));
 

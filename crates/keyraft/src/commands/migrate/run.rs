@@ -35,7 +35,7 @@ pub(super) fn run(options: MigrateRun) -> anyhow::Result<()> {
     let progress = MigrationProgress::default();
     let hasher = Hasher::start()?;
     let runtime = runtime(&config)?;
-    let (db, keys) = runtime.block_on(Box::pin(offline::open_with_keys(&config)))?;
+    let (db, keys) = runtime.block_on(offline::open_with_keys(&config))?;
     let migration = MigrationOptions {
         db: &db,
         keys: &keys,

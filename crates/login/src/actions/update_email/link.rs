@@ -11,6 +11,7 @@ use keyraft_core::{
     auth::action_tokens::{ActionToken, ActionTokenPurpose},
 };
 use keyraft_crypto::digest;
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventError, EventType, PageError, action_id};
 use keyraft_realm::required_actions::{BuiltInAction, resend_cooldown};
 use keyraft_web::mail::{MailedLink, RenderedEmail};
@@ -66,6 +67,7 @@ pub(super) async fn send(
 }
 
 /// Handles the link. In another browser than the one that requested it, it asks for confirmation first.
+#[boxed_future]
 pub(crate) async fn follow(mut cx: AuthContext, link: VerifiedLink) -> Result<Response, Error> {
     let token = &link.token;
     let user = &*link.user;

@@ -9,6 +9,7 @@ use keyraft_core::{
     auth::action_tokens::awaits_first_sign_in,
     identity::actor::{Actor, RequestInfo},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::EventType;
 use keyraft_realm::{required_actions::BuiltInAction, user_profile};
 
@@ -49,6 +50,7 @@ pub(super) fn correction(cx: &AuthContext, user: &UserRecord) -> Option<Correcti
 }
 
 /// Takes the user to the form for their address.
+#[boxed_future]
 pub(super) async fn correct(
     cx: &mut AuthContext,
     user: &UserRecord,
@@ -65,7 +67,7 @@ pub(super) async fn correct(
             Notice::Profile(user_profile::values_of(&user.user), Vec::new())
         }
     };
-    Box::pin(cx.next_with_notice(notice)).await
+    cx.next_with_notice(notice).await
 }
 
 async fn withdraw(cx: &AuthContext, user: &UserRecord) -> Result<(), Error> {
@@ -76,7 +78,7 @@ async fn withdraw(cx: &AuthContext, user: &UserRecord) -> Result<(), Error> {
         issuer: Some(origin.issuer(&realm.settings)),
         ..RequestInfo::default()
     });
-    Box::pin(cx.core().withdraw_registration(&owner, realm, &user.user.id)).await?;
+    cx.core().withdraw_registration(&owner, realm, &user.user.id).await?;
 
     let details = [("reason", "mistyped_address"), ("username", user.user.username.as_str())];
     cx.event(EventType::DeleteAccount, None, &details);

@@ -60,7 +60,7 @@ pub(in crate::actions) fn is_due(cx: &AuthContext, user: &UserRecord) -> bool {
 ///
 /// Prevents a step-up bypass: the new passkey would reach a level that the user's other credentials guard.
 pub(super) async fn withdraw_if_too_weak(cx: &mut AuthContext) -> Result<bool, Error> {
-    let is_too_weak = Box::pin(second_factor::needs_step_up_to_enrol(cx, WEBAUTHN_PASSWORDLESS)).await?;
+    let is_too_weak = second_factor::needs_step_up_to_enrol(cx, WEBAUTHN_PASSWORDLESS).await?;
     if is_too_weak {
         withdraw(cx);
     }

@@ -2,6 +2,7 @@
 
 use axum::response::Response;
 use keyraft_core::{Error, UserRecord};
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventType, MultiAttributes};
 use keyraft_realm::user_profile;
 
@@ -9,6 +10,7 @@ use super::{event_details, fault};
 use crate::{auth_context::AuthContext, custom_steps::hook::Denial, flow::Prompt, view::Notice};
 
 /// Asks the hooks about the validated `values`. Unless all allow them, returns the form with what was `typed`.
+#[boxed_future]
 pub(super) async fn check(
     cx: &mut AuthContext,
     prompt: &Prompt,

@@ -2,6 +2,7 @@
 
 use axum::response::Response;
 use keyraft_core::Error;
+use keyraft_macros::boxed_future;
 use keyraft_model::credential_type::{PASSWORD, WEBAUTHN_PASSWORDLESS};
 use keyraft_web::Fields;
 
@@ -36,6 +37,7 @@ pub(in crate::authenticators) fn is_posted(cx: &AuthContext, form: &Fields) -> b
 }
 
 /// Checks the passkey form.
+#[boxed_future]
 pub(in crate::authenticators) async fn verify(
     cx: &mut AuthContext,
     prompt: &Prompt,

@@ -13,6 +13,7 @@ use keyraft_core::{
     identity::names::unproven::ProvedAddress,
     services::mail::Smtp,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::User;
 use keyraft_realm::{flows::providers::Authenticator, user_profile};
 
@@ -48,6 +49,7 @@ impl Candidates {
 impl AuthContext {
     /// Sets [`AuthContext::candidates`], and [`AuthContext::user`] to the user whom a form has named or else to the
     /// existing account. That user is not authenticated until the flow has succeeded.
+    #[boxed_future]
     pub(crate) async fn load_candidates(&mut self) -> Result<Result<(), FlowFailure>, Error> {
         let (Some(provider), Some(login)) = (self.broker_provider(), self.brokered.clone()) else {
             return Ok(Err(FlowFailure::NoAlternativeSucceeded));

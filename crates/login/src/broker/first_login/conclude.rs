@@ -6,6 +6,7 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord};
 use keyraft_federation::identity::BrokeredIdentity;
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     Conflict, EventError, EventType, IdentityProvider, PageError, RefusalReason, User,
     organization::self_service::SelfServiceFault,
@@ -24,6 +25,7 @@ type Stored = Result<Arc<UserRecord>, Box<Response>>;
 
 impl AuthContext {
     /// Performs the writes of a flow that has succeeded, and continues the login as that of a linked user.
+    #[boxed_future]
     pub(crate) async fn conclude_first_login(&mut self) -> Result<Response, Error> {
         // An OTP is verified only once the Raft log has consumed it.
         self.attempt.settle(&self.login.services().core.sessions).await?;
@@ -47,7 +49,7 @@ impl AuthContext {
         self.user = self.core().user(&realm, &id).await?;
         (self.auth_session.user, self.credentials) = (Some(id), None);
         *self.candidates = super::Candidates::default();
-        Box::pin(self.continue_as_linked()).await
+        self.continue_as_linked().await
     }
 
     /// The actions that steps have asked for. They are stored with the account, because its next login skips this flow.

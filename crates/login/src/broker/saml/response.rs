@@ -10,6 +10,7 @@ use keyraft_core::{
     },
 };
 use keyraft_federation::saml::{FailedSamlCheck, ResponseExpectations, SamlProviderSettings};
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventError, EventType, IdentityProvider, PageError};
 
 use crate::{
@@ -30,6 +31,7 @@ use crate::{
 const TIMED_OUT: &str = "authentication_expired";
 
 /// Receives the answer to a request of this browser, which `relay_state` names.
+#[boxed_future]
 pub(super) async fn solicited(
     login: &Login,
     req: BrowserRequest,
@@ -51,17 +53,18 @@ pub(super) async fn solicited(
         Ok(cx) => cx,
         Err(response) => return *response,
     };
-    let result = Box::pin(accept(&mut cx, provider, &pending, answer)).await;
+    let result = accept(&mut cx, provider, &pending, answer).await;
     cx.respond(result.map(Some)).await
 }
 
+#[boxed_future]
 async fn accept(
     cx: &mut AuthContext,
     provider: &IdentityProvider,
     pending: &Pending,
     answer: SamlAnswer<'_>,
 ) -> Result<Response, Error> {
-    if let Some(response) = Box::pin(callback::refuse_closed(cx, provider, pending)).await? {
+    if let Some(response) = callback::refuse_closed(cx, provider, pending).await? {
         return Ok(response);
     }
     let endpoint = cx.broker_endpoint(&provider.alias);
@@ -77,10 +80,11 @@ async fn accept(
         SamlVerdict::Refused(refusal) => return Ok(refuse(cx, provider, &refusal).await),
     };
     crate::broker::pending::retire(cx);
-    Box::pin(callback::conclude(cx, provider, pending, outcome)).await
+    callback::conclude(cx, provider, pending, outcome).await
 }
 
 /// Receives an IdP-initiated login to the SAML client with this URL name.
+#[boxed_future]
 pub(super) async fn unsolicited(
     login: &Login,
     req: BrowserRequest,
@@ -104,15 +108,16 @@ pub(super) async fn unsolicited(
         }
         Err(error) => return view::unavailable_without_realm(&req.headers, req.origin.at, &error),
     };
-    let mut cx = match Box::pin(AuthContext::in_new_tab(login.clone(), req.browser(client), request)).await {
+    let mut cx = match AuthContext::in_new_tab(login.clone(), req.browser(client), request).await {
         Ok(cx) => cx,
         Err(response) => return *response,
     };
     let endpoint = super::endpoint(&req, &provider.alias, Some(url_name));
-    let result = Box::pin(accept_unsolicited(&mut cx, provider, answer, &endpoint)).await;
+    let result = accept_unsolicited(&mut cx, provider, answer, &endpoint).await;
     cx.respond(result.map(Some)).await
 }
 
+#[boxed_future]
 async fn accept_unsolicited(
     cx: &mut AuthContext,
     provider: &IdentityProvider,
@@ -123,10 +128,8 @@ async fn accept_unsolicited(
         return Ok(failure::only_for_linking(cx, &provider.alias));
     }
     match judge(cx, provider, answer, endpoint, None).await? {
-        SamlVerdict::Accepted(identity) => Box::pin(cx.sign_in_brokered(provider, *identity)).await,
-        SamlVerdict::Declined(_, refusal) => {
-            Box::pin(failure::declined(cx, provider, &declined(refusal))).await
-        }
+        SamlVerdict::Accepted(identity) => cx.sign_in_brokered(provider, *identity).await,
+        SamlVerdict::Declined(_, refusal) => failure::declined(cx, provider, &declined(refusal)).await,
         SamlVerdict::Refused(refusal) => Ok(refuse(cx, provider, &refusal).await),
     }
 }
@@ -141,7 +144,7 @@ async fn judge(
     let realm = &cx.browser.realm;
     let entity_id = &SamlProviderSettings(provider).entity_id(&cx.browser.origin.issuer(&realm.settings));
     let expected = ResponseExpectations { entity_id, endpoint, request_id, now: cx.now };
-    Box::pin(cx.core().accept_saml_answer(realm, provider, answer, expected)).await
+    cx.core().accept_saml_answer(realm, provider, answer, expected).await
 }
 
 /// Unlike Keycloak's, the page never shows the provider's status message.

@@ -5,6 +5,7 @@ use keyraft_core::{
     services::outbound::{MAX_RESPONSE, UrlSource},
 };
 use keyraft_federation::saml::is_saml;
+use keyraft_macros::boxed_future;
 use keyraft_model::{
     IdentityProvider, JsonObject, Organization, UnixMs, organization::self_service::SelfServiceFault,
     secrets::is_placeholder, setting::broker_config as key,
@@ -210,6 +211,7 @@ pub(super) fn new_draft(
 
 impl Administration<'_> {
     /// Returns the disabled provider that holds a customer's settings.
+    #[boxed_future]
     pub(super) async fn draft(
         &self,
         view: &RealmView,

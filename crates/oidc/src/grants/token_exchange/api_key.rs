@@ -1,6 +1,7 @@
 //! Exchanges a personal API key for a short access token of the key's client.
 
 use keyraft_core::auth::api_keys::event_details;
+use keyraft_macros::boxed_future;
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_wire::oauth::token_request::GrantType;
 
@@ -19,6 +20,7 @@ pub(super) fn is_requested(cx: &GrantContext<'_>) -> bool {
     cx.params.get("subject_token").is_some_and(api_keys::is_key)
 }
 
+#[boxed_future]
 pub(super) async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     let GrantContext { oidc, req, client, params, .. } = cx;
     if !oidc.core.features().standard_token_exchange {

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use keyraft_core::auth::{admission::AdmissionPath, delegation::DelegationActor};
+use keyraft_macros::boxed_future;
 use keyraft_model::{Attributes, UnixMs};
 use keyraft_realm::delegation::MAX_DEPTH;
 use keyraft_wire::oauth::{scope, token_request::GrantType};
@@ -58,6 +59,7 @@ impl From<Refusal> for GrantError {
     }
 }
 
+#[boxed_future]
 pub(super) async fn redeem(
     cx: GrantContext<'_>,
     subject: Presented,

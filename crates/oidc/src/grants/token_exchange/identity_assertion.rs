@@ -18,6 +18,7 @@ use keyraft_crypto::{
     keys::Algorithm,
     random,
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{Attributes, DurationMs, UnixMs};
 use keyraft_realm::identity_assertions::{self, AssertionRule, is_same_url};
 use keyraft_wire::oauth::{ErrorCode, scope, token_request::GrantType};
@@ -82,6 +83,7 @@ pub(super) fn is_requested(cx: &GrantContext<'_>) -> bool {
 }
 
 /// Returns the response, and emits its event.
+#[boxed_future]
 pub(super) async fn respond(cx: GrantContext<'_>, events: GrantEvents<'_>) -> Response {
     let answer = async {
         let (key, _) = check_request(GrantType::TokenExchange, cx).await?;

@@ -15,6 +15,7 @@ mod to_saml;
 use std::{collections::HashSet, sync::Arc};
 
 use keyraft_core::ClientView;
+use keyraft_macros::boxed_future;
 use keyraft_model::Client;
 use keyraft_wire::oauth::{scope, token_request::GrantType};
 
@@ -42,6 +43,7 @@ pub(crate) fn applies(cx: &GrantContext<'_>) -> bool {
 }
 
 /// Redeems a request for this realm's tokens.
+#[boxed_future]
 pub(super) async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     let subject = Subject::find(&cx).await?;
     let reloaded = cx.request_for(&subject.user).await?;

@@ -9,6 +9,7 @@ use http::Method;
 use keyraft_authz::evaluation::RequestedAccess;
 use keyraft_cluster::session::SessionNotes;
 use keyraft_core::{ClientView, Error, services::external_mappers::ClaimsPurpose};
+use keyraft_macros::boxed_future;
 use keyraft_model::JsonObject;
 use keyraft_wire::oauth::{Params, token_request::GrantType};
 
@@ -104,11 +105,11 @@ impl Party {
             return Err(TokenError::BearerOnly.into());
         }
         let party = if request::has_id_token_format(cx.params) {
-            Box::pin(Self::of_claim_token(cx)).await?
+            Self::of_claim_token(cx).await?
         } else if let Some(presented) = cx.params.get("subject_token") {
             Self::of_token(cx.oidc, cx.req, &ACCESS, presented).await?.map_err(|_| invalid_identity())?
         } else {
-            Box::pin(Self::of_service_account(cx)).await?
+            Self::of_service_account(cx).await?
         };
         dpop::confirm(&party.token, cx.key)?;
         confirm_certificate(cx, &party)?;
@@ -164,6 +165,7 @@ impl Party {
     }
 
     /// Identifies the user of an ID token or access token that was issued to the authenticated client.
+    #[boxed_future]
     async fn of_claim_token(cx: &GrantContext<'_>) -> Result<Self, Refusal> {
         // An ID token is no credential: it appears in logout URLs.
         if cx.client.client.public_client {
@@ -205,6 +207,7 @@ impl Party {
     }
 
     /// Identifies the client's service account, under the rules of the client credentials grant.
+    #[boxed_future]
     async fn of_service_account(cx: &GrantContext<'_>) -> Result<Self, Refusal> {
         let grant = GrantType::ClientCredentials;
         let client = &cx.client.client;

@@ -46,7 +46,7 @@ pub(super) async fn create(
     request: Request,
 ) -> Result<Response, UmaError> {
     let input: UmaPolicyInput = common::read(request, UmaPolicyInput::CLASS).await?;
-    let created = Box::pin(oidc.core.create_uma_policy(&api.caller(), &api.set, &resource, &input)).await?;
+    let created = oidc.core.create_uma_policy(&api.caller(), &api.set, &resource, &input).await?;
     Ok(respond(StatusCode::OK, &created))
 }
 
@@ -73,7 +73,7 @@ pub(super) async fn update(
         _ => error,
     };
     let input: UmaPolicyInput = common::read(request, UmaPolicyInput::CLASS).await.map_err(unreadable)?;
-    Box::pin(oidc.core.update_uma_policy(&api.caller(), &api.set, &id, &input)).await?;
+    oidc.core.update_uma_policy(&api.caller(), &api.set, &id, &input).await?;
     Ok(StatusCode::CREATED)
 }
 
@@ -83,6 +83,6 @@ pub(super) async fn delete(
     api: Protection,
     Path((_, id)): Path<(String, String)>,
 ) -> Result<StatusCode, UmaError> {
-    Box::pin(oidc.core.delete_uma_policy(&api.caller(), &id)).await?;
+    oidc.core.delete_uma_policy(&api.caller(), &id).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -52,7 +52,7 @@ pub(super) async fn create(
     request: Request,
 ) -> Result<Response, UmaError> {
     let input: ResourceInput = common::read(request, CLASS).await?;
-    let created = Box::pin(oidc.core.register_resource(&api.caller(), input)).await?;
+    let created = oidc.core.register_resource(&api.caller(), input).await?;
     Ok(respond(StatusCode::CREATED, &json!(created)))
 }
 
@@ -73,7 +73,7 @@ pub(super) async fn update(
     request: Request,
 ) -> Result<StatusCode, UmaError> {
     let input: ResourceInput = common::read(request, CLASS).await?;
-    let updated = Box::pin(oidc.core.update_registered_resource(&api.caller(), &id, &input)).await;
+    let updated = oidc.core.update_registered_resource(&api.caller(), &id, &input).await;
     updated.map(|()| StatusCode::NO_CONTENT).map_err(|error| refusal(&api, error))
 }
 
@@ -83,7 +83,7 @@ pub(super) async fn delete(
     WithRole(api): WithRole,
     Path((_, id)): Path<(String, String)>,
 ) -> Result<StatusCode, UmaError> {
-    let deleted = Box::pin(oidc.core.delete_registered_resource(&api.caller(), &id)).await;
+    let deleted = oidc.core.delete_registered_resource(&api.caller(), &id).await;
     deleted.map(|()| StatusCode::NO_CONTENT).map_err(|error| refusal(&api, error))
 }
 

@@ -49,7 +49,7 @@ pub(super) async fn create(
     request: Request,
 ) -> Result<Response, UmaError> {
     let input: TicketInput = common::read(request, TicketInput::CLASS).await?;
-    let created = Box::pin(oidc.core.create_ticket(&api.caller(), &input)).await?;
+    let created = oidc.core.create_ticket(&api.caller(), &input).await?;
     Ok(respond(StatusCode::OK, &created))
 }
 
@@ -60,7 +60,7 @@ pub(super) async fn update(
     request: Request,
 ) -> Result<StatusCode, UmaError> {
     let input: TicketInput = common::read(request, TicketInput::CLASS).await?;
-    Box::pin(oidc.core.decide_ticket(&api.caller(), &input)).await?;
+    oidc.core.decide_ticket(&api.caller(), &input).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -70,7 +70,7 @@ pub(super) async fn delete(
     WithRole(api): WithRole,
     Path((_, id)): Path<(String, String)>,
 ) -> Result<StatusCode, UmaError> {
-    Box::pin(oidc.core.delete_ticket(&api.caller(), &id)).await?;
+    oidc.core.delete_ticket(&api.caller(), &id).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

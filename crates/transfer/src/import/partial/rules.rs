@@ -10,6 +10,7 @@ use keyraft_core::{
     identity::actor::Actor,
     references::{EntityNames, RestrictingIds},
 };
+use keyraft_macros::boxed_future;
 use keyraft_model::{ClientUuid, Group, GroupId, JsonObject, RoleId, UserId};
 use keyraft_realm::representation::merge::{invalid, text};
 use serde_json::Value;
@@ -62,6 +63,7 @@ impl Transfer<'_> {
     ///
     /// # Errors
     /// [`Error::Invalid`] if such an entity would be deleted without a replacement.
+    #[boxed_future]
     pub(super) async fn keep_rules(
         &self,
         actor: &Actor,

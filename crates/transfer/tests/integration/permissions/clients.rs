@@ -120,7 +120,7 @@ async fn management_client_is_read_only_even_for_the_system() {
     let lab = Lab::with(json!({})).await;
     let core = &lab.core;
     let realm = &*lab.realm;
-    let actor = &with_request(Actor::system());
+    let actor = &with_request(core.system_actor());
     let view = &*client(&lab, "realm-management").await;
     let id = &view.client.id;
     let scope = &realm.scope_by_name("email").expect("exists").id;
@@ -165,7 +165,7 @@ async fn client_credentials_are_masked_for_a_less_privileged_caller() {
     let lab = Lab::with(json!({})).await;
     let core = &lab.core;
     let realm = &*lab.realm;
-    let system = &Actor::system();
+    let system = &core.system_actor();
     let attributes = json!({"k.private.key": "AAAA", "k.certificate": "AAAA"});
     let robot =
         json!({"clientId": "robot", "secret": "s", "serviceAccountsEnabled": true, "attributes": attributes});
@@ -258,7 +258,7 @@ async fn initial_access_token_is_used_up_only_by_a_registered_client() {
     let lab = Lab::with(json!({})).await;
     let core = &lab.core;
     let realm = &*lab.realm;
-    let system = with_request(Actor::system());
+    let system = with_request(core.system_actor());
     let (_, token) = core
         .admin()
         .create_initial_access(&system, realm, &InitialAccessInput::default())

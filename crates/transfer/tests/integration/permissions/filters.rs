@@ -12,7 +12,11 @@ impl Lab {
     async fn join(&self, user: &str, group: &str) {
         let record = self.core.user(&self.realm, &user.into()).await.expect("reads").expect("exists");
         let group = self.realm.groups.find(&group.into()).expect("exists");
-        self.core.admin().join_group(&Actor::system(), &self.realm, &record, group).await.expect("joins");
+        self.core
+            .admin()
+            .join_group(&self.core.system_actor(), &self.realm, &record, group)
+            .await
+            .expect("joins");
     }
 
     async fn usernames(&self, actor: &Actor, filter: Filter<UserCondition>) -> String {
@@ -126,7 +130,8 @@ async fn filters_of_a_confined_token_stay_in_its_organization() {
         organization_id: Some("acme".into()),
         ..ScimTokenInput::default()
     };
-    let (_, secret) = admin.create_scim_token(&Actor::system(), realm, &input).await.expect("creates");
+    let (_, secret) =
+        admin.create_scim_token(&lab.core.system_actor(), realm, &input).await.expect("creates");
     let token = &admin.scim_token_actor(realm, secret.expose()).await.expect("reads").expect("is valid");
 
     assert_eq!(lab.usernames(token, Filter::everything()).await, "alice");

@@ -40,7 +40,7 @@ async fn admin_permission_operations_deny_unprivileged_actors() {
         write require_admin_policy_editor(realm, &permissions);
     }
     let without_feature =
-        lab.core.management_permissions(&Actor::system(), realm, ProtectedEntity::Users).await;
+        lab.core.management_permissions(&lab.core.system_actor(), realm, ProtectedEntity::Users).await;
     assert!(matches!(without_feature, Err(Error::NotFound(_))), "{without_feature:?}");
 }
 

@@ -50,7 +50,8 @@ async fn references_and_requirements_are_listed_only_to_those_who_may_view_them(
     let client =
         json!({ "clientId": "vault", "attributes": { "keyraft.second-factor.required": "everybody" } });
     let lab = Lab::with(json!({ "clients": [client] })).await;
-    for (actor, expected) in [(Actor::system(), 1), (Actor::user(&lab.realm.id, &"alice".into()), 0)] {
+    for (actor, expected) in [(lab.core.system_actor(), 1), (Actor::user(&lab.realm.id, &"alice".into()), 0)]
+    {
         let owners = lab
             .core
             .admin()

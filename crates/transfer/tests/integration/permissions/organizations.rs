@@ -96,7 +96,7 @@ async fn organization_groups_take_each_member_once() {
     let lab = lab().await;
     let core = &lab.core;
     let realm = &*lab.realm;
-    let actor = &operator();
+    let actor = &operator(&lab.core);
     let group = realm.organization_groups.iter().next().expect("exists");
     let join = async || core.admin().join_group(actor, realm, &*lab.record("alice").await, group).await;
 
@@ -114,7 +114,7 @@ async fn invitations_need_an_enabled_organization_and_reveal_no_user_ids() {
     let lab = lab().await;
     let core = &lab.core;
     let realm = &*lab.realm;
-    let actor = &operator();
+    let actor = &operator(&lab.core);
     let acme = organization(&lab, "acme");
     let unknown = &"unknown".into();
     let manager = lab.user_in_group("managers").await;
@@ -140,7 +140,7 @@ async fn invitations_need_an_enabled_organization_and_reveal_no_user_ids() {
 async fn identity_provider_is_linked_once_to_each_organization() {
     let lab = lab().await;
     let core = &lab.core;
-    let actor = &operator();
+    let actor = &operator(&lab.core);
     let acme = &organization(&lab, "acme").id;
     let closed = &organization(&lab, "closed").id;
     core.admin().link_organization_identity_provider(actor, &lab.realm, acme, "idp").await.expect("links");

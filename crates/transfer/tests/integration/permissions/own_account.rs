@@ -29,7 +29,7 @@ async fn own_account_operations_deny_everyone_but_that_user() {
 
     let others = lab.outsiders.iter().map(|(name, actor)| (*name, actor.clone(), true));
     let callers =
-        [("the system", Actor::system(), true), ("alice", Actor::user(&lab.realm.id, &alice), false)];
+        [("the system", lab.core.system_actor(), true), ("alice", Actor::user(&lab.realm.id, &alice), false)];
     for (name, actor, is_denied) in others.chain(callers) {
         let operations = CheckedOperations::new(&lab.core, actor, lab.realm.clone());
 

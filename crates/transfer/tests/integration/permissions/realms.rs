@@ -141,7 +141,7 @@ async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
 #[tokio::test(flavor = "multi_thread")]
 async fn realm_lists_contain_only_the_realms_that_the_actor_administers() {
     let lab = Lab::with(json!({})).await;
-    let all = lab.core.admin().list_realms(&Actor::system()).await.expect("lists").concat();
+    let all = lab.core.admin().list_realms(&lab.core.system_actor()).await.expect("lists").concat();
     let visible = async |actor: &Actor| {
         let listed = lab.core.admin().list_realms(actor).await.expect("lists").concat();
         let views = lab.core.admin().list_realm_settings(actor, &all).await.expect("lists");

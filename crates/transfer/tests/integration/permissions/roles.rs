@@ -57,7 +57,7 @@ async fn admin_roles_are_read_only_even_for_the_system() {
     let lab = Lab::with(json!({})).await;
     let core = &lab.core;
     let realm = &*lab.realm;
-    let actor = &Actor::system();
+    let actor = &core.system_actor();
     let management = &client(&lab, "realm-management").await.client.id.clone();
     let role = realm.roles.find_by_name(Some(management), "view-users").expect("exists");
     let list = |holder| RoleList { holder, client: None };

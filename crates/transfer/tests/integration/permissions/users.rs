@@ -66,9 +66,9 @@ pub(super) fn rule<T>(result: Result<T, Error>) -> String {
 }
 
 /// The system actor, with a request that has an issuer.
-pub(super) fn operator() -> Actor {
+pub(super) fn operator(core: &Core) -> Actor {
     let issuer = Some("https://lab.test/realms/lab".to_owned());
-    Actor::system().with_request(RequestInfo { issuer, ..RequestInfo::default() })
+    core.system_actor().with_request(RequestInfo { issuer, ..RequestInfo::default() })
 }
 
 impl Lab {
@@ -79,8 +79,12 @@ impl Lab {
     /// Creates a member of a top-level group, and returns their actor.
     pub(super) async fn user_in_group(&self, group: &str) -> Actor {
         let input = user_input(json!({"username": group, "enabled": true, "groups": [format!("/{group}")]}));
-        let user =
-            self.core.admin().create_user(&Actor::system(), &self.realm, &input).await.expect("creates");
+        let user = self
+            .core
+            .admin()
+            .create_user(&self.core.system_actor(), &self.realm, &input)
+            .await
+            .expect("creates");
         crate::support::administrator(&self.core, &self.realm, user.id.as_str()).await
     }
 }
@@ -278,7 +282,7 @@ async fn self_service_sees_no_secrets_and_deletes_no_password() {
     );
 
     core.label_credential(&owner, realm, id, &password, "").await.expect("labels");
-    let by_operator = core.label_credential(&operator(), realm, id, &password, "").await;
+    let by_operator = core.label_credential(&operator(&lab.core), realm, id, &password, "").await;
     assert_eq!(rule(by_operator), "Credential label must not be empty");
     let account = core.client(realm, "account").await.expect("reads").expect("exists");
     let consent = core.admin().set_own_consent(&owner, realm, id, &account.client, &["other".into()]).await;
@@ -311,7 +315,7 @@ async fn service_accounts_get_no_credentials_and_no_impersonation() {
     let lab = Lab::with(json!({"enabled": true})).await;
     let core = &lab.core;
     let realm = &*lab.realm;
-    let actor = &operator();
+    let actor = &operator(&lab.core);
     let alice = lab.record("alice").await;
     assert_eq!(
         rule(core.admin().reset_password(actor, realm, &alice, password(" ")).await),
@@ -341,7 +345,7 @@ async fn action_emails_are_validated_before_they_are_sent() {
     let lab = Lab::with(json!({})).await;
     let core = &lab.core;
     let realm = &*lab.realm;
-    let actor = &operator();
+    let actor = &operator(&lab.core);
     let address = |user: &mut User| user.email = Some("alice@lab.test".into());
     core.change_user(realm, &"alice".into(), address).await.expect("changes");
     let uri = Some("https://elsewhere.test");

@@ -56,7 +56,7 @@ async fn show(cx: Context) -> Result<Reply, Error> {
         .fields(rights::fields(&desk))
         .serve(&cx, page, async |submission| {
             let request: Request = submission.input()?;
-            Box::pin(setup::run(&cx, &desk, &request)).await?;
+            setup::run(&cx, &desk, &request).await?;
             Box::pin(rights::store(&cx, |key| submission.is_on(key))).await?;
             Ok(cx.done(PATH, "The help desk is ready."))
         })

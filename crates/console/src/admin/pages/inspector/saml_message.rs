@@ -6,6 +6,7 @@
 mod pasted;
 
 use keyraft_core::broker::saml::{SamlProviderSettings, is_saml};
+use keyraft_macros::boxed_future;
 use keyraft_management::identity_providers as providers;
 use keyraft_model::IdentityProvider;
 use keyraft_saml::incoming::SamlFailure;
@@ -74,14 +75,14 @@ pub(super) async fn show(cx: Context) -> Result<Reply, Error> {
             let text = submission.text(FIELD);
             let received = pasted::decode(text)
                 .map_err(|error| invalid(FIELD, format!("It cannot be decoded: {error}.")))?;
-            let report =
-                Report { message: Some(received.clone()), ..Box::pin(judge(&cx, text, &received)).await? };
+            let report = Report { message: Some(received.clone()), ..judge(&cx, text, &received).await? };
             Ok(report.into_page(&cx, |lede| frame(&cx, lede)).into())
         })
         .await
 }
 
 /// Finds the sender of a message, and runs the checks of the endpoint that the sender uses.
+#[boxed_future]
 async fn judge(cx: &Context, text: &str, received: &ReceivedMessage) -> Result<Report, Error> {
     let issuer = received.document.claimed_issuer().unwrap_or_default();
     let may_decrypt = cx.has(Permission::ManageIdentityProviders);

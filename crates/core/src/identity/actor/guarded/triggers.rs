@@ -5,6 +5,7 @@ use std::{
     sync::Arc,
 };
 
+use keyraft_macros::boxed_future;
 use keyraft_model::{ComponentId, RoleId, User, UserId, workflow::Workflow};
 use keyraft_realm::{admin_roles::Permission, authz, user_profile};
 use keyraft_store::workflows::{NEVER, runs};
@@ -58,6 +59,7 @@ fn sets_name(objects: &User) -> bool {
 
 impl Core {
     /// Adds the limits that follow from the realm's workflows to an otherwise complete actor.
+    #[boxed_future]
     pub(in crate::identity::actor) async fn with_triggers(
         &self,
         actor: Actor,
@@ -66,7 +68,7 @@ impl Core {
         if realm.workflows.is_empty() || (!actor.is_external() && actor.has_every_permission()) {
             return Ok(actor);
         }
-        let all = Box::pin(self.workflow_footprints(realm)).await?;
+        let all = self.workflow_footprints(realm).await?;
         let steps = privileged_steps(realm, &all, |effect| {
             gives_more(realm, effect, actor.guarded(realm), |role| !actor.holds(role))
         });
@@ -76,11 +78,12 @@ impl Core {
         let guarded = promoting.iter().flat_map(|at| &all[*at].needs).map(|(fact, _)| fact.clone()).collect();
         promoting.retain(|at| !all[*at].is_open(realm));
         let workflows: Vec<_> = promoting.iter().filter_map(|at| realm.workflow(&all[*at].id)).collect();
-        let pending = Box::pin(self.users_awaiting(realm, &workflows, &privileged)).await?;
+        let pending = self.users_awaiting(realm, &workflows, &privileged).await?;
         Ok(Actor { triggers: Some(Arc::new(Triggers { all, guarded, promoting, pending })), ..actor })
     }
 
     /// Returns the users whose runs have one of these steps ahead; `None` from [`MAX_RUNS`] on.
+    #[boxed_future]
     async fn users_awaiting(
         &self,
         realm: &RealmView,

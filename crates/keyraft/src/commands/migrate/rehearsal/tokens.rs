@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Instant};
 use anyhow::Context as _;
 use keyraft_core::{ClientView, Error, RealmView, UserRecord, services::external_mappers::MapperFailure};
 use keyraft_crypto::keys::Algorithm;
+use keyraft_macros::boxed_future;
 use keyraft_model::Client;
 use keyraft_oidc::example::ExampleRequest;
 use keyraft_realm::settings::mappers::is_hook;
@@ -37,6 +38,7 @@ struct Outcomes(BTreeMap<Outcome, Vec<String>>);
 ///
 /// # Errors
 /// Fails only if the temporary database does.
+#[boxed_future]
 pub(super) async fn rehearse(
     server: &Stage,
     loaded: &Loaded<'_>,
@@ -146,10 +148,10 @@ async fn issue(
     if client.client.is_saml() {
         let realm = &server.core.with_signing_key(realm, Algorithm::RS256).await?;
         let request = keyraft_saml::example::ExampleRequest { realm, issuer, base_url, client, user, scope };
-        return Box::pin(keyraft_saml::rehearsal::issue(&server.core, request)).await;
+        return keyraft_saml::rehearsal::issue(&server.core, request).await;
     }
     let request = ExampleRequest { realm, issuer, base_url, client, user, scope };
-    Box::pin(keyraft_oidc::rehearsal::issue(&server.oidc, request)).await?;
+    keyraft_oidc::rehearsal::issue(&server.oidc, request).await?;
     Ok(Rehearsed::Issued)
 }
 

@@ -16,6 +16,7 @@ use keyraft_core::{
     directory::ReadPurpose,
 };
 use keyraft_crypto::jose;
+use keyraft_macros::boxed_future;
 use keyraft_model::{EventType, IdentityProvider, UserId, text};
 use keyraft_web::extract::segment;
 
@@ -70,7 +71,7 @@ impl Subject {
                     )
                     .into());
                 }
-                Some(issuer) => return Box::pin(external(cx, &issuer, token)).await,
+                Some(issuer) => return external(cx, &issuer, token).await,
                 None => Some(internal(cx, token).await?),
             },
         };
@@ -179,6 +180,7 @@ async fn impersonated(
     Err(Refusal::NotAllowed(reason).into())
 }
 
+#[boxed_future]
 async fn external(cx: &GrantContext<'_>, issuer: &str, token: &str) -> Result<Subject, GrantError> {
     let core = &cx.oidc.core;
     let realm = &cx.req.realm;

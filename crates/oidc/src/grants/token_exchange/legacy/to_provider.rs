@@ -5,6 +5,7 @@ use http::StatusCode;
 use keyraft_cluster::session::UserSession;
 use keyraft_core::broker::{BrokerTokenError, exchange, links};
 use keyraft_crypto::{encoding, random};
+use keyraft_macros::boxed_future;
 use keyraft_model::IdentityProvider;
 use keyraft_wire::oauth::token_request::GrantType;
 use serde_json::{Value, json};
@@ -29,6 +30,7 @@ pub(crate) fn is_requested(cx: &GrantContext<'_>) -> bool {
 }
 
 /// Returns the response, and emits its event. If the user has no token there, the error says where to link them.
+#[boxed_future]
 pub(crate) async fn respond(cx: GrantContext<'_>, events: GrantEvents<'_>) -> Response {
     let mut link_url = None;
     let (status, mut body) = match retrieve(cx, &mut link_url).await {

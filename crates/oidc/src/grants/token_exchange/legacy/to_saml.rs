@@ -5,6 +5,7 @@ use http::StatusCode;
 use keyraft_core::auth::migrated::public_sid;
 use keyraft_crypto::encoding;
 use keyraft_login::protocol::{AssertionRequest, ExchangeOutcome};
+use keyraft_macros::boxed_future;
 use keyraft_wire::oauth::token_request::GrantType;
 use serde_json::{Value, json};
 
@@ -27,6 +28,7 @@ pub(crate) fn is_requested(cx: &GrantContext<'_>) -> bool {
 }
 
 /// Returns the response, and emits its event.
+#[boxed_future]
 pub(crate) async fn respond(cx: GrantContext<'_>, events: GrantEvents<'_>) -> Response {
     let answer = async {
         let (key, _) = check_request(GrantType::TokenExchange, cx).await?;

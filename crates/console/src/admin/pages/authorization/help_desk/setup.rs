@@ -6,6 +6,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use keyraft_core::RealmView;
+use keyraft_macros::boxed_future;
 use keyraft_management::{
     realms::RealmPatch,
     role_lists::{RoleList, RolesOf},
@@ -32,6 +33,7 @@ pub(super) struct Request {
 }
 
 /// Checks a request, and then carries it out.
+#[boxed_future]
 pub(super) async fn run(cx: &Context, desk: &HelpDesk, request: &Request) -> Result<(), Error> {
     let role = query_role(cx).await?;
     let established = desk.established_group(&cx.realm);
