@@ -78,7 +78,7 @@ pub(crate) async fn apply(keyraft: &Keyraft, file: &Value, more: &[&str]) -> Res
     Ok((run.output, run.succeeded))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn branding_images_in_a_file_are_applied_once() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("applied-brand", json!({})).await?;
@@ -101,7 +101,7 @@ async fn branding_images_in_a_file_are_applied_once() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn end_date_in_a_file_is_set_once_and_a_passed_one_grants_nothing() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("applied-dates", json!({"roles": {"realm": [{"name": "guest"}]}})).await?;
@@ -133,7 +133,7 @@ async fn end_date_in_a_file_is_set_once_and_a_passed_one_grants_nothing() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn secret_rotation_in_a_file_settles_in_one_run() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let expired = json!({ "client.secret.expiration.time": "1" });
@@ -159,7 +159,7 @@ async fn secret_rotation_in_a_file_settles_in_one_run() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn scim_tokens_of_an_existing_realm_are_neither_created_nor_pruned() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("applied-tokens", json!({})).await?;
@@ -175,7 +175,7 @@ async fn scim_tokens_of_an_existing_realm_are_neither_created_nor_pruned() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn hooks_in_a_file_are_created_changed_and_pruned() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("applied-hooks", json!({})).await?;
@@ -194,7 +194,7 @@ async fn hooks_in_a_file_are_created_changed_and_pruned() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn webhooks_in_a_file_are_created_changed_and_pruned() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("applied-webhooks", json!({})).await?;
@@ -217,7 +217,7 @@ async fn webhooks_in_a_file_are_created_changed_and_pruned() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn vault_expressions_in_a_file_replace_stored_secrets_once() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("applied-vault", json!({})).await?;
@@ -242,7 +242,7 @@ async fn vault_expressions_in_a_file_replace_stored_secrets_once() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_file_is_applied_once_and_then_changes_nothing() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm_to_be("wares");
@@ -283,7 +283,7 @@ async fn a_file_is_applied_once_and_then_changes_nothing() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn apply_includes_settings_that_make_logins_stricter() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm_to_be("strict");
@@ -341,7 +341,7 @@ async fn a_file_without_a_realm_or_a_wrong_login_is_refused() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn apply_reports_only_the_scripts_that_the_server_lacks() -> Result<()> {
     let keyraft = crate::tokens::script_providers::Scripts::new().mapper("here.js", "'a'").start().await?;
     let realm = keyraft.realm_to_be("scripted");

@@ -21,4 +21,5 @@ mod support;
 mod tokens;
 mod transfer;
 
+use keyraft_macros::ci_test;
 use support::server::{fresh_keyraft, in_process, keyraft};

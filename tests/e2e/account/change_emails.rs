@@ -38,7 +38,7 @@ async fn change_password(mut agent: Agent, shop: &Shop<'_>, person: &Person) -> 
     submit(&mut agent, &page, &[("password-new", "another long password")]).await.map(drop)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn new_password_factor_and_address_each_send_one_email_with_the_browser_and_a_link() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -68,7 +68,7 @@ async fn new_password_factor_and_address_each_send_one_email_with_the_browser_an
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn email_goes_only_to_a_verified_address_and_repeats_no_text_of_the_request() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;

@@ -29,7 +29,7 @@ async fn email_as_username_follows_an_admin_email_change() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn email_as_username_is_editable_only_if_the_username_is() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("addresses", json!({ "registrationEmailAsUsername": true })).await?;

@@ -61,7 +61,7 @@ async fn user(realm: &Realm<'_>, id: &str) -> Result<Value> {
     realm.keyraft().read(&realm.path(&format!("/users/{id}"))).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_reset_sets_a_password_and_signs_in() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -86,7 +86,7 @@ async fn password_reset_sets_a_password_and_signs_in() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_reset_in_another_browser_starts_no_session() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -107,7 +107,7 @@ async fn password_reset_in_another_browser_starts_no_session() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_link_changes_the_password_only_once() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -137,7 +137,7 @@ async fn reset_link_changes_the_password_only_once() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_response_reveals_neither_accounts_nor_delivery() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -171,7 +171,7 @@ fn without_secrets(page: &str, name: &str) -> String {
     words.join(" ").replace(&format!("value= {name}"), "value=")
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_link_is_invalid_after_an_email_change() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -190,7 +190,7 @@ async fn reset_link_is_invalid_after_an_email_change() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_cannot_be_reset_without_the_link() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -230,7 +230,7 @@ async fn password_cannot_be_reset_without_the_link() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn action_tokens_of_other_realms_kinds_or_signers_are_rejected() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -258,7 +258,7 @@ async fn action_tokens_of_other_realms_kinds_or_signers_are_rejected() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn email_verification_continues_the_login() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -284,7 +284,7 @@ async fn email_verification_continues_the_login() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn email_verification_in_another_browser_needs_a_confirmation() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -310,7 +310,7 @@ async fn email_verification_in_another_browser_needs_a_confirmation() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn email_verification_without_a_mail_server_shows_an_error() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("nomail", json!({})).await?;
@@ -327,7 +327,7 @@ async fn email_verification_without_a_mail_server_shows_an_error() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn execute_actions_link_works_once() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -369,7 +369,7 @@ async fn execute_actions_link_works_once() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn smtp_test_works_and_does_not_leak_the_stored_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -425,12 +425,12 @@ async fn action_link_performs_only_its_own_actions() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_flow_with_otp_continues_to_the_new_password() -> Result<()> {
     reset_with_a_code("reset-credential-email", "auth-otp-form").await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn otp_step_before_the_email_is_deferred_until_after_the_link() -> Result<()> {
     reset_with_a_code("auth-otp-form", "reset-credential-email").await
 }

@@ -58,7 +58,7 @@ fn own_roles(token: &str) -> Result<Vec<&'static str>> {
     Ok(["auditor", "oncall"].into_iter().filter(|role| roles.contains(role)).collect())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn role_and_group_end_in_tokens_and_are_then_deleted_with_events() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
@@ -121,7 +121,7 @@ async fn account_ends_with_its_sessions_and_only_an_administrator_enables_it() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn end_date_goes_with_its_grant_and_outlasts_a_repeated_grant() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
@@ -166,7 +166,7 @@ async fn end_date_goes_with_its_grant_and_outlasts_a_repeated_grant() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn administrator_cannot_prolong_their_own_access() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
@@ -203,7 +203,7 @@ async fn administrator_cannot_prolong_their_own_access() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn temporary_member_of_a_delegated_group_cannot_add_others_to_it() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
@@ -239,7 +239,7 @@ async fn temporary_member_of_a_delegated_group_cannot_add_others_to_it() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn administrator_cannot_pass_on_a_permission_that_they_have_until_a_date() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
@@ -272,7 +272,7 @@ async fn administrator_cannot_pass_on_a_permission_that_they_have_until_a_date()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn console_sets_changes_and_removes_end_dates() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
@@ -300,7 +300,7 @@ async fn console_sets_changes_and_removes_end_dates() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn end_dates_move_with_an_export() -> Result<()> {
     let folder = Folder::new()?;
     let data = folder.path().join("data");

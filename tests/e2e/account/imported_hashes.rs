@@ -59,7 +59,7 @@ async fn bcrypt_and_scrypt_hashes_sign_in_count_as_history_and_are_rehashed() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn policy_with_the_former_pbkdf2_iterations_takes_new_passwords() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({ "passwordPolicy": "length(8) and hashIterations(27500)" });
@@ -89,7 +89,7 @@ async fn policy_with_the_former_pbkdf2_iterations_takes_new_passwords() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn hash_that_cannot_be_verified_is_refused_whatever_it_looks_like() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {

@@ -15,7 +15,7 @@ async fn admin(keyraft: &Keyraft, method: Method, path: &str, body: Value) -> Re
     reply(request.bearer_auth(keyraft.token().await?).json(&body)).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_blacklist_rejects_listed_passwords_and_follows_its_file() -> Result<()> {
     let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &[]).await?;
     let (_, data) = keyraft.inside().context("a server of this test's own")?;

@@ -92,7 +92,7 @@ async fn reset_link_is_void_after_a_newer_one_is_used() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_link_is_void_after_a_newer_one_is_used_without_setting_a_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -112,7 +112,7 @@ async fn reset_link_is_void_after_a_newer_one_is_used_without_setting_a_password
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_that_first_proves_an_address_removes_the_links_if_the_realm_verifies_addresses() -> Result<()>
 {
     let keyraft = keyraft().await?;
@@ -143,7 +143,7 @@ async fn reset_that_first_proves_an_address_removes_the_links_if_the_realm_verif
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_link_is_void_after_any_password_change() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -180,7 +180,7 @@ async fn reset_link_is_void_after_any_password_change() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_link_survives_a_password_hash_upgrade() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -204,7 +204,7 @@ async fn reset_link_survives_a_password_hash_upgrade() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_verifies_the_address_and_ends_an_intruders_session_and_api_key() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;

@@ -53,7 +53,7 @@ async fn offline(shop: &Shop<'_>, alice: &Person) -> Result<Reply> {
     shop.token(&[who, [("grant_type", "password"), ("scope", "offline_access")]].concat()).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn account_api_reads_and_updates_the_profile() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("profile", json!({})).await?;
@@ -79,7 +79,7 @@ async fn account_api_reads_and_updates_the_profile() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn account_api_requires_account_roles_in_the_client_scope() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("roles", json!({})).await?;
@@ -108,7 +108,7 @@ async fn account_api_requires_account_roles_in_the_client_scope() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn account_api_lists_and_ends_only_own_sessions_and_consents() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("sessions", json!({})).await?;
@@ -144,7 +144,7 @@ async fn account_api_lists_and_ends_only_own_sessions_and_consents() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn offline_sessions_are_seen_and_ended_like_others() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("offline", json!({})).await?;
@@ -164,7 +164,7 @@ async fn offline_sessions_are_seen_and_ended_like_others() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_page_of_devices_ends_offline_sessions() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -184,7 +184,7 @@ async fn the_page_of_devices_ends_offline_sessions() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn account_api_rejects_a_token_without_its_audience() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("audience", json!({})).await?;
@@ -202,7 +202,7 @@ async fn account_api_rejects_a_token_without_its_audience() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn profile_update_leaves_the_email_to_the_update_email_action() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("address", json!({})).await?;
@@ -230,7 +230,7 @@ async fn profile_update_leaves_the_email_to_the_update_email_action() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn account_pages_require_the_account_client_and_its_roles() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -257,7 +257,7 @@ async fn account_pages_require_the_account_client_and_its_roles() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn account_api_errors_are_readable_across_origins() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("script", json!({})).await?;
@@ -274,7 +274,7 @@ async fn account_api_errors_are_readable_across_origins() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn profile_update_ignores_the_enabled_field() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("enabled", json!({})).await?;
@@ -309,7 +309,7 @@ async fn account_api_can_list_an_unused_application() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn links_into_the_console_lead_to_a_page() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("links", json!({})).await?;
@@ -325,7 +325,7 @@ async fn links_into_the_console_lead_to_a_page() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn account_changes_emit_events() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("recorded", json!({ "eventsEnabled": true })).await?;
@@ -360,7 +360,7 @@ async fn account_changes_emit_events() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn new_master_realm_has_keycloaks_name_only_in_the_api() -> Result<()> {
     let keyraft = keyraft().await?;
 
@@ -371,7 +371,7 @@ async fn new_master_realm_has_keycloaks_name_only_in_the_api() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_page_of_devices_leads_to_a_new_password_and_back() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -396,7 +396,7 @@ async fn the_page_of_devices_leads_to_a_new_password_and_back() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn well_known_change_password_works_with_a_single_realm() -> Result<()> {
     let keyraft = keyraft().await?;
     if !keyraft.is_started_here() {

@@ -14,7 +14,7 @@ use crate::{
     tokens::eligibility::admin,
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn new_device_is_reported_once_for_each_user_and_browser() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -45,7 +45,7 @@ async fn new_device_is_reported_once_for_each_user_and_browser() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn recovery_codes_are_offered_after_an_otp_and_can_be_declined() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("offer", json!({})).await?;
@@ -77,7 +77,7 @@ async fn recovery_codes_are_offered_after_an_otp_and_can_be_declined() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn forgot_password_keeps_the_username_of_the_first_page() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let settings = json!({"resetPasswordAllowed": true, "organizationsEnabled": true, "organizations": [{"name": "acme"}]});

@@ -60,7 +60,7 @@ async fn stored(realm: &Realm<'_>) -> Result<Value> {
     Ok(realm.keyraft().read(&realm.path("/users?username=alice")).await?[0]["attributes"].take())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_profile_stores_an_attribute_only_if_its_scope_is_requested() -> Result<()> {
     let keyraft = keyraft().await?;
     let rules =
@@ -81,7 +81,7 @@ async fn user_profile_stores_an_attribute_only_if_its_scope_is_requested() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_profile_with_nulls_and_quoted_booleans_is_enforced() -> Result<()> {
     let keyraft = keyraft().await?;
     let email = json!({ "name": "email", "multivalued": null, "permissions": { "view": ["user"], "edit": ["admin"] } });
@@ -102,7 +102,7 @@ async fn user_profile_with_nulls_and_quoted_booleans_is_enforced() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_profile_that_cannot_be_read_refuses_until_it_is_replaced() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = import(&keyraft, &json!({ "attributes": "nope" })).await?;
@@ -118,7 +118,7 @@ async fn user_profile_that_cannot_be_read_refuses_until_it_is_replaced() -> Resu
     account(&shop, "openid").await.map(drop)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_profile_refuses_changes_that_need_an_unknown_or_misconfigured_validator() -> Result<()> {
     let keyraft = keyraft().await?;
     let grade = editable("grade", json!({ "validations": { "acme-grade": {} } }));
@@ -135,7 +135,7 @@ async fn user_profile_refuses_changes_that_need_an_unknown_or_misconfigured_vali
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_profile_keeps_users_from_reserved_and_hidden_attributes() -> Result<()> {
     let keyraft = keyraft().await?;
     let mut config =

@@ -44,7 +44,7 @@ async fn set(realm: &Realm<'_>, user: &str, password: &str) -> Result<String> {
     Ok(answers.swap_remove(0))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn guessable_password_is_refused_once_the_console_says_so() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("guessable", json!({"registrationAllowed": true})).await?;

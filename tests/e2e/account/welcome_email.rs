@@ -63,7 +63,7 @@ async fn is_refused(keyraft: &Keyraft, link: &str) -> Result<bool> {
     Ok(Agent::new(keyraft).open(link).await?.status == 400)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invited_user_is_welcomed_and_arrives_at_their_applications() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -95,7 +95,7 @@ async fn invited_user_is_welcomed_and_arrives_at_their_applications() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invitation_does_not_skip_a_required_second_factor() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -109,7 +109,7 @@ async fn invitation_does_not_skip_a_required_second_factor() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn opening_an_invitation_changes_nothing_until_the_password_is_saved() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -127,7 +127,7 @@ async fn opening_an_invitation_changes_nothing_until_the_password_is_saved() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invitation_counts_the_password_and_runs_the_rest_of_the_browser_flow() -> Result<()> {
     let mailbox = Mailbox::start().await?;
     for (flow, status, text) in [
@@ -149,7 +149,7 @@ async fn invitation_counts_the_password_and_runs_the_rest_of_the_browser_flow() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn only_the_latest_invitation_works_until_it_is_revoked() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -172,7 +172,7 @@ async fn only_the_latest_invitation_works_until_it_is_revoked() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn expired_invitation_is_listed_and_its_link_asks_for_one_new_link() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -195,7 +195,7 @@ async fn expired_invitation_is_listed_and_its_link_asks_for_one_new_link() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invitation_and_its_open_page_end_with_a_new_address_or_a_linked_identity() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -224,7 +224,7 @@ async fn invitation_and_its_open_page_end_with_a_new_address_or_a_linked_identit
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invitation_does_not_come_back_when_a_disabled_user_is_enabled() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -239,7 +239,7 @@ async fn invitation_does_not_come_back_when_a_disabled_user_is_enabled() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invitation_lasts_at_most_ninety_days() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;

@@ -55,7 +55,7 @@ async fn login_error_event_names_the_user_only_if_known() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn stored_event_has_the_details_of_the_request() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("kept", json!({ "eventsEnabled": true })).await?;
@@ -83,7 +83,7 @@ async fn stored_event_has_the_details_of_the_request() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unauthenticated_input_cannot_stop_event_storage() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("kept", json!({ "eventsEnabled": true })).await?;

@@ -64,7 +64,7 @@ async fn post(keyraft: &Keyraft, path: &str, body: &Value) -> Result<(StatusCode
     Ok((answer.status(), answer.text().await?))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn value_of_the_wrong_kind_is_named_by_its_path() -> Result<()> {
     let keyraft = keyraft().await?;
     let target = keyraft.realm("refusals", json!({})).await?;
@@ -100,7 +100,7 @@ async fn value_of_the_wrong_kind_is_named_by_its_path() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn missing_field_of_a_realm_is_named_by_its_path() -> Result<()> {
     let keyraft = keyraft().await?;
     let (whole, required) = realm("refusals-missing");
@@ -134,7 +134,7 @@ async fn empty_id_counts_as_none() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn keycloaks_message_is_kept_and_explained() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {

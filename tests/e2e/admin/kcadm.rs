@@ -51,7 +51,7 @@ impl Shell {
 
 const SIGN_IN: &str = "--server $SERVER --realm master --user admin --password admin";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn kcadm_builds_a_realm_and_prints_what_scripts_read() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let shell = Shell::at(&keyraft)?;
@@ -99,7 +99,7 @@ async fn kcadm_builds_a_realm_and_prints_what_scripts_read() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn kcadm_stores_a_private_session_and_renews_it_until_it_ends() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let shell = Shell::at(&keyraft)?;
@@ -131,7 +131,7 @@ async fn kcadm_stores_a_private_session_and_renews_it_until_it_ends() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn kcadm_signs_in_as_a_service_account_by_secret_or_key() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let shell = Shell::at(&keyraft)?;
@@ -159,7 +159,7 @@ async fn kcadm_signs_in_as_a_service_account_by_secret_or_key() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn kcadm_trusts_only_the_self_signed_certificate_in_its_truststore() -> Result<()> {
     let folder = Folder::new()?;
     let file = |name: &str| folder.path().join(name).display().to_string();
@@ -208,7 +208,7 @@ fn admin_command_passes_its_arguments_on_unchanged() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn kcadm_makes_an_existing_config_file_private() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let shell = Shell::at(&keyraft)?;

@@ -12,7 +12,7 @@ use crate::{
     tokens::eligibility::{admin, put},
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn every_new_user_gets_the_default_actions_and_groups() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let settings =

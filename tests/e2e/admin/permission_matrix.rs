@@ -14,7 +14,7 @@ async fn token(keyraft: &Keyraft, realm: &Realm<'_>, name: &str, password: &str)
     Ok(answer["access_token"].as_str().with_context(|| format!("no token: {answer}"))?.to_owned())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn each_admin_role_permits_the_same_routes_as_in_keycloak() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("matrix", json!({"organizationsEnabled": true})).await?;

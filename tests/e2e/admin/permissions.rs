@@ -52,7 +52,7 @@ impl<'a> Caller<'a> {
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn removed_admin_role_stops_working_despite_the_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("taken", json!({})).await?;
@@ -72,7 +72,7 @@ async fn removed_admin_role_stops_working_despite_the_token() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn admin_permissions_come_from_stored_roles_not_claims() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("claims", json!({})).await?;
@@ -110,7 +110,7 @@ async fn admin_permissions_are_limited_by_the_client_scope() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn disabled_or_signed_out_administrator_is_rejected() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("gone", json!({})).await?;
@@ -297,7 +297,7 @@ async fn authority_of(realm: &Realm<'_>, loot: &Targets, user: &str) -> Result<V
     Ok(names)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn privilege_escalation_fails_on_every_route() -> Result<()> {
     for held in [
         &["manage-users"][..],
@@ -356,7 +356,7 @@ async fn privilege_escalation_fails_on_every_route() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn escalation_requests_succeed_for_a_full_administrator() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("open", json!({})).await?;
@@ -378,7 +378,7 @@ async fn escalation_requests_succeed_for_a_full_administrator() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn ids_of_one_realm_are_unknown_in_another() -> Result<()> {
     let keyraft = keyraft().await?;
     let home = keyraft.realm("home", json!({})).await?;

@@ -60,7 +60,7 @@ async fn protected(keyraft: &Keyraft, attributes: Value) -> Result<Realm<'_>> {
     keyraft.realm("protected", json!({"keycloakVersion": "26.8.2", "attributes": attributes})).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn token_of_an_application_opens_the_admin_api_only_without_the_protections_or_with_their_scope()
 -> Result<()> {
     let keyraft = keyraft().await?;
@@ -93,7 +93,7 @@ async fn token_of_an_application_opens_the_admin_api_only_without_the_protection
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn operator_can_switch_the_audience_check_off() -> Result<()> {
     let keyraft = in_process(&["--spi-admin--audience-check-enabled=false"]).await?;
     let realm = protected(&keyraft, json!({})).await?;
@@ -154,7 +154,7 @@ async fn client_administrator_changes_only_mappers_of_listed_types_on_every_rout
     realm.create(&models, forbidden).await.map(drop)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn viewer_of_clients_gets_no_secret_on_any_route() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = protected(&keyraft, json!({})).await?;
@@ -190,7 +190,7 @@ async fn viewer_of_clients_gets_no_secret_on_any_route() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn default_roles_policy_refuses_only_a_registration_that_sets_them() -> Result<()> {
     let keyraft = keyraft().await?;
     let policy =

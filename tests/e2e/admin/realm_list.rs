@@ -5,7 +5,7 @@ use http::Method;
 use keyraft_harness::Keyraft;
 use serde_json::{Value, json};
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_streamed_realm_list_shows_each_realm_as_it_reads_alone() -> Result<()> {
     let folder = std::env::temp_dir().join(format!("keyraft-realm-list-{}", std::process::id()));
     std::fs::create_dir_all(folder.join("import"))?;

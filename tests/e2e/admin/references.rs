@@ -21,7 +21,7 @@ use crate::{
     tokens::eligibility::{admin, call, password_grant, put},
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_flows_role_survives_renames_and_cannot_be_deleted() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let settings = json!({
@@ -58,7 +58,7 @@ async fn a_flows_role_survives_renames_and_cannot_be_deleted() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_group_is_followed_through_a_move_and_shows_its_uses() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let settings = json!({
@@ -90,7 +90,7 @@ async fn a_group_is_followed_through_a_move_and_shows_its_uses() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_client_policy_follows_its_scope_and_flow() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("policy", json!({})).await?;
@@ -123,7 +123,7 @@ async fn a_client_policy_follows_its_scope_and_flow() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_role_cannot_be_deleted_if_a_policy_would_then_grant_more() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let roles = ["banned", "vetted", "staff"].map(|name| json!({ "name": name }));
@@ -150,7 +150,7 @@ async fn a_role_cannot_be_deleted_if_a_policy_would_then_grant_more() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_rename_cannot_point_a_mapper_at_another_group_or_role() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mapper = |kind: &str, target: &str| {
@@ -196,7 +196,7 @@ async fn a_client_can_be_deleted_with_the_role_that_only_its_own_flow_names() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_mappers_role_is_a_reference_whatever_its_group_type() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let settings = json!({
@@ -228,7 +228,7 @@ async fn a_mappers_role_is_a_reference_whatever_its_group_type() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_user_profile_follows_its_scopes_and_keeps_those_that_require_an_attribute() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("profile", json!({})).await?;
@@ -254,7 +254,7 @@ async fn the_user_profile_follows_its_scopes_and_keeps_those_that_require_an_att
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_new_client_scope_takes_a_rules_name_only_with_manage_realm() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let condition =
@@ -273,7 +273,7 @@ async fn a_new_client_scope_takes_a_rules_name_only_with_manage_realm() -> Resul
     realm.create("/client-scopes", scope("pay")).await.map(drop)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_partial_import_keeps_negative_policies_pointed_at_what_it_replaces() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let group = |children: Value| json!([{ "name": "outer", "path": "/outer", "subGroups": children }]);

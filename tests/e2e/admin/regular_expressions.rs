@@ -45,7 +45,7 @@ fn realm_with(pattern: &str) -> Value {
     })
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn look_ahead_of_a_password_pattern_belongs_to_its_alternative() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft
@@ -65,7 +65,7 @@ async fn look_ahead_of_a_password_pattern_belongs_to_its_alternative() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unsupported_pattern_is_refused_in_every_setting() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft
@@ -92,7 +92,7 @@ async fn unsupported_pattern_is_refused_in_every_setting() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn stored_unsupported_pattern_is_reported_and_can_be_saved_again() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("stored", realm_with(POSSESSIVE)).await?;
@@ -165,7 +165,7 @@ pub(crate) fn doctor(site: &Site) -> Result<String> {
     Ok(String::from_utf8(command.output()?.stdout)?)
 }
 
-#[test]
+#[crate::ci_test]
 fn doctor_names_an_authorization_policy_with_an_unsupported_pattern() -> Result<()> {
     let site = Site::new()?;
     site.import(&json!({"realm": "shop", "clients": [resource_server()]}))?;
@@ -176,7 +176,7 @@ fn doctor_names_an_authorization_policy_with_an_unsupported_pattern() -> Result<
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn import_and_doctor_report_unsupported_patterns() -> Result<()> {
     let site = Site::new()?;
     let mut file = realm_with(POSSESSIVE);

@@ -9,7 +9,7 @@ use crate::{
     support::shop::{Shop, reply},
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn admin_changes_take_effect_immediately() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("change", json!({})).await?;
@@ -27,7 +27,7 @@ async fn admin_changes_take_effect_immediately() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn role_mapping_appears_in_the_next_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("role", json!({})).await?;
@@ -66,7 +66,7 @@ async fn admin_api_rejects_anonymous_and_roleless_callers() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_same_name_twice_is_a_conflict() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("twice", json!({})).await?;
@@ -80,7 +80,7 @@ async fn the_same_name_twice_is_a_conflict() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn realm_with_a_chosen_id_can_be_recreated_right_after_deletion() -> Result<()> {
     let keyraft = keyraft().await?;
     for _ in 0..3 {
@@ -93,7 +93,7 @@ async fn realm_with_a_chosen_id_can_be_recreated_right_after_deletion() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_gets_the_defaults_of_its_protocol() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("set-up", json!({})).await?;
@@ -127,7 +127,7 @@ async fn client_gets_the_defaults_of_its_protocol() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_validation_reports_all_errors() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("wrong", json!({})).await?;
@@ -145,7 +145,7 @@ async fn client_validation_reports_all_errors() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_search_matches_stored_fields() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("find", json!({})).await?;
@@ -177,7 +177,7 @@ async fn user_search_matches_stored_fields() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn json_may_begin_with_a_byte_order_mark() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("marked", json!({})).await?;

@@ -18,7 +18,7 @@ pub(crate) async fn sign_in(agent: &mut Agent, shop: &Shop<'_>, password: &str) 
     try_password(agent, &page, "alice", password).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn settings_given_as_realm_attributes_set_their_fields() -> Result<()> {
     let keyraft = keyraft().await?;
     let attributes = json!({ "bruteForceProtected": "true", "failureFactor": "3" });
@@ -38,7 +38,7 @@ async fn settings_given_as_realm_attributes_set_their_fields() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn settings_with_an_incomplete_role_name_mapper_refuse_the_tokens_that_it_applies_to() -> Result<()> {
     let keyraft = keyraft().await?;
     let mapper = json!({ "name": "narrow", "protocol": "openid-connect", "protocolMapper": "oidc-role-name-mapper", "config": { "role": "admin" } });
@@ -56,7 +56,7 @@ async fn settings_with_an_incomplete_role_name_mapper_refuse_the_tokens_that_it_
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn settings_set_the_cooldown_of_verification_emails() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -78,7 +78,7 @@ async fn settings_set_the_cooldown_of_verification_emails() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn settings_shorten_the_device_verification_uri() -> Result<()> {
     let keyraft = keyraft().await?;
     let attributes = json!({ "shortVerificationUri": "https://tv.example/go" });
@@ -91,7 +91,7 @@ async fn settings_shorten_the_device_verification_uri() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn settings_of_the_organization_mapper_choose_its_details() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("domains", json!({ "organizationsEnabled": true })).await?;
@@ -127,7 +127,7 @@ async fn settings_of_the_organization_mapper_choose_its_details() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn settings_of_registration_policies_are_true_in_any_letter_case() -> Result<()> {
     let keyraft = keyraft().await?;
     let policy = json!({
@@ -144,7 +144,7 @@ async fn settings_of_registration_policies_are_true_in_any_letter_case() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn settings_with_invalid_client_urls_are_not_imported() -> Result<()> {
     let keyraft = keyraft().await?;
     let import = async |name: &str, mut client: Value| {
@@ -166,7 +166,7 @@ async fn settings_with_invalid_client_urls_are_not_imported() -> Result<()> {
     import("valid", json!({ "redirectUris": [REDIRECT] })).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn settings_link_only_web_urls_on_the_consent_page() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("links", json!({})).await?;
@@ -182,7 +182,7 @@ async fn settings_link_only_web_urls_on_the_consent_page() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn partial_realm_update_removes_only_the_own_attributes_that_it_names() -> Result<()> {
     const REQUIRED: &str = crate::login::second_factor::REQUIRED;
     const SWITCH: &str = "keyraft.organizations.self-service.members";
@@ -204,7 +204,7 @@ async fn partial_realm_update_removes_only_the_own_attributes_that_it_names() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn update_of_a_client_organization_or_provider_keeps_the_restrictions_that_it_omits() -> Result<()> {
     const AUDIENCES: &str = "keyraft.exchangeAudiences";
     const TRUST: &str = "keyraft.trustUsername";

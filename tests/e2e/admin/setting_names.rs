@@ -73,7 +73,7 @@ impl Entities {
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn near_miss_is_refused_on_every_entity_unless_it_is_stored() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let stored = Entities::new("old", "/staff");
@@ -128,7 +128,7 @@ async fn near_miss_is_refused_on_every_entity_unless_it_is_stored() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn near_miss_names_the_nearest_setting_and_other_names_pass() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("spelling", json!({})).await?;
@@ -193,7 +193,7 @@ async fn apply_refuses_a_near_miss_and_warns_like_the_import_doctor_and_the_home
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn boolean_setting_takes_only_true_or_false() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("booleans", json!({})).await?;

@@ -58,7 +58,7 @@ async fn api_change_shows_before_and_after_without_secrets_to_those_who_may_view
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn binding_names_the_lost_steps_and_is_reverted() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("undo", json!({})).await?;
@@ -87,7 +87,7 @@ async fn binding_names_the_lost_steps_and_is_reverted() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn deleted_client_is_restored_with_its_roles_and_without_its_tokens() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm =
@@ -151,7 +151,7 @@ async fn deleted_client_is_restored_with_its_roles_and_without_its_tokens() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn restoring_needs_a_free_name_and_leaves_a_client_with_a_lost_rule_disabled() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("undo", json!({"groups": [{"id": "staff", "name": "staff"}]})).await?;
@@ -176,7 +176,7 @@ async fn restoring_needs_a_free_name_and_leaves_a_client_with_a_lost_rule_disabl
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn restored_client_stays_disabled_if_a_name_in_its_rules_means_another_user_or_group() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let settings =
@@ -210,7 +210,7 @@ async fn restored_client_stays_disabled_if_a_name_in_its_rules_means_another_use
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn limited_administrator_cannot_replace_the_copy_of_a_deleted_client() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm =

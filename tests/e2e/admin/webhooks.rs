@@ -54,7 +54,7 @@ fn types(payloads: &[Value]) -> Vec<&str> {
     payloads.iter().filter_map(|payload| payload["type"].as_str()).collect()
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn webhooks_get_their_selected_events_although_the_realm_stores_none() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("selected", json!({})).await?;
@@ -102,7 +102,7 @@ async fn webhooks_get_their_selected_events_although_the_realm_stores_none() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn webhook_inputs_are_validated_and_limited() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("validated", json!({})).await?;
@@ -157,7 +157,7 @@ async fn deleting_a_webhook_with_the_realms_id_keeps_the_realms_components() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn webhook_secrets_are_masked_and_endpoints_survive_export_and_import() -> Result<()> {
     let keyraft = keyraft().await?;
     let audited = json!({"adminEventsEnabled": true, "adminEventsDetailsEnabled": true});
@@ -182,7 +182,7 @@ async fn webhook_secrets_are_masked_and_endpoints_survive_export_and_import() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn webhook_to_loopback_is_refused_by_the_guard_in_production() -> Result<()> {
     let settings = [
         ("KC_HTTP_ENABLED", "true"),
@@ -209,7 +209,7 @@ async fn webhook_to_loopback_is_refused_by_the_guard_in_production() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn webhook_is_created_tested_rotated_and_deleted_in_the_console() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-webhooks", json!({})).await?;

@@ -61,7 +61,7 @@ pub(crate) async fn post_yaml(realm: &Realm<'_>, yaml: &str) -> Result<(u16, Str
     Ok((response.status().as_u16(), response.text().await?))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn workflow_in_yaml_keeps_its_values_and_is_served_as_the_caller_prefers() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = shop(&keyraft, "workflow-yaml").await?;
@@ -88,7 +88,7 @@ async fn workflow_in_yaml_keeps_its_values_and_is_served_as_the_caller_prefers()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invalid_or_oversized_workflow_yaml_is_refused_with_its_cause() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = shop(&keyraft, "workflow-limits").await?;
@@ -117,7 +117,7 @@ async fn invalid_or_oversized_workflow_yaml_is_refused_with_its_cause() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn workflow_with_scheduled_steps_keeps_its_events_and_its_sequence() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = shop(&keyraft, "workflow-update").await?;
@@ -172,7 +172,7 @@ async fn components_and_workflows_cannot_change_each_other() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn workflow_follows_renames_and_no_rename_points_it_at_another_role() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = shop(&keyraft, "workflow-references").await?;
@@ -196,7 +196,7 @@ async fn workflow_follows_renames_and_no_rename_points_it_at_another_role() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn workflow_is_imported_saved_and_exported_in_keycloaks_form() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("workflow-file", json!({"components": components()})).await?;

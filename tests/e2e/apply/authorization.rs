@@ -36,7 +36,7 @@ async fn authorization_settings_are_applied_after_the_users_and_groups_that_they
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn clients_whose_policies_name_each_others_roles_are_pruned_in_any_order() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let roles = r#"[{"id":"aaa/banned","required":true},{"id":"zzz/banned","required":true}]"#;

@@ -23,7 +23,7 @@ async fn user(realm: &Realm<'_>, id: &str) -> Result<Value> {
     realm.keyraft().read(&realm.path(&format!("/users/{id}?disabledBy=true"))).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn apply_reports_the_blocks_of_other_parties_and_lifts_them_only_with_its_flag() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let disabled = |name: &str, attributes: Value| json!({ "id": name, "username": name, "enabled": false, "attributes": attributes });

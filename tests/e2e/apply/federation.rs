@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::tool::Tool;
 
-#[tokio::test]
+#[crate::ci_test]
 async fn ldap_provider_gets_only_the_files_mappers_and_pruning_spares_its_users() -> Result<()> {
     let (Some(ldap), keyraft) = (OpenLdap::start().await?, crate::keyraft().await?) else { return Ok(()) };
     let dn = ldap.person("bob")?;
@@ -41,7 +41,7 @@ async fn ldap_provider_gets_only_the_files_mappers_and_pruning_spares_its_users(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn masked_secrets_are_sent_only_on_request() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("applied-secrets", json!({})).await?;
@@ -63,7 +63,7 @@ async fn masked_secrets_are_sent_only_on_request() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn pruning_deletes_a_person_who_is_named_like_a_service_account() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let users =

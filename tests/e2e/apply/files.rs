@@ -9,7 +9,7 @@ use super::tool::Tool;
 const REGISTRATION_POLICY: &str = "org.keycloak.services.clientregistration.policy.ClientRegistrationPolicy";
 const MASK: &str = "**********";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn built_in_clients_and_obsolete_actions_apply_to_new_and_existing_realms() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let tool = Tool::start(keyraft.url()).await?;
@@ -41,7 +41,7 @@ async fn built_in_clients_and_obsolete_actions_apply_to_new_and_existing_realms(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registration_policies_of_one_name_are_matched_by_sub_type() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("sub-types", json!({})).await?;
@@ -69,7 +69,7 @@ async fn registration_policies_of_one_name_are_matched_by_sub_type() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_partial_file_leaves_everything_else_alone() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let contents = json!({
@@ -107,7 +107,7 @@ async fn a_partial_file_leaves_everything_else_alone() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_invalid_file_is_refused_before_the_first_write() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let contents = json!({ "passwordPolicy": "length(12)", "users": [{ "username": "ann", "email": "ann@shop.example" }] });
@@ -159,7 +159,7 @@ async fn an_invalid_file_is_refused_before_the_first_write() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_masked_secret_is_never_written() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let contents = json!({ "clients": [{ "clientId": "old", "secret": "kept" }] });
@@ -180,7 +180,7 @@ async fn a_masked_secret_is_never_written() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_folder_with_users_files_and_placeholders_is_applied() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("folder", json!({})).await?;
@@ -204,7 +204,7 @@ async fn a_folder_with_users_files_and_placeholders_is_applied() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn placeholders_of_keycloak_config_cli_are_substituted_and_a_default_is_reported() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("foreign", json!({})).await?;
@@ -225,7 +225,7 @@ async fn placeholders_of_keycloak_config_cli_are_substituted_and_a_default_is_re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_export_applies_to_its_own_realm_without_changes_and_to_a_copy() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let contents = json!({ "clients": [{ "clientId": "job", "serviceAccountsEnabled": true }], "users": [{ "username": "ann" }] });
@@ -248,7 +248,7 @@ async fn an_export_applies_to_its_own_realm_without_changes_and_to_a_copy() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_administrator_without_manage_realm_creates_confidential_clients_and_users() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let contents = json!({ "users": [{

@@ -71,7 +71,7 @@ fn bound(realm: &Value) -> Vec<Vec<String>> {
 const OLD: &[&str] = &["auth-username-password-form"];
 const NEW: &[&str] = &["auth-username-password-form", "auth-otp-form"];
 
-#[tokio::test]
+#[crate::ci_test]
 async fn flows_and_policies_are_whole_after_every_write() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm_to_be("whole");
@@ -100,7 +100,7 @@ async fn flows_and_policies_are_whole_after_every_write() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_next_run_finishes_an_interrupted_flow_replacement() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm_to_be("resumed");
@@ -132,7 +132,7 @@ async fn the_next_run_finishes_an_interrupted_flow_replacement() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn bound_sub_flow_is_rebound_and_neither_dropped_nor_pruned() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let flows = |is_new| file("", is_new)["authenticationFlows"].take();

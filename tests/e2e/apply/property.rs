@@ -94,7 +94,7 @@ fn differences(path: &str, imported: &Value, applied: &Value, found: &mut Vec<St
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn import_and_apply_export_the_same_realm() -> Result<()> {
     let imported = Folder::new()?;
     let applied = Folder::new()?;

@@ -40,7 +40,7 @@ async fn new_and_existing_realms_get_the_settings_that_their_file_leaves_open() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn recovery_code_step_stays_off_beside_a_required_second_factor() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("required-otp", json!({})).await?;
@@ -57,7 +57,7 @@ async fn recovery_code_step_stays_off_beside_a_required_second_factor() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn recovery_codes_are_offered_only_if_the_files_browser_flow_accepts_them() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let tool = Tool::start(keyraft.url()).await?;

@@ -43,7 +43,7 @@ async fn require(console: &mut Console, editor: &Screen, step: &str, value: &str
     Screen::new(console.agent.send(&Form { action, fields }).await?)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn requirement_is_edited_in_its_row_and_the_outcome_for_a_password_is_stated() -> Result<()> {
     const SUBFLOW: &str = "Browser - Conditional 2FA";
     let keyraft = keyraft().await?;
@@ -71,7 +71,7 @@ async fn requirement_is_edited_in_its_row_and_the_outcome_for_a_password_is_stat
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn configuration_of_every_step_shows_at_most_ten_fields() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-configs", json!({})).await?;
@@ -90,7 +90,7 @@ async fn configuration_of_every_step_shows_at_most_ten_fields() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn flow_is_built_warned_about_bound_and_deleted() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-flows", json!({})).await?;
@@ -215,7 +215,7 @@ async fn built_in_flows_have_no_warning_and_configurations_keep_their_secrets() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn required_actions_and_policies_are_edited() -> Result<()> {
     let keyraft = keyraft().await?;
     let policy = "recoveryCodesWarningThreshold(2) and length and notEmail";

@@ -29,7 +29,7 @@ async fn names(keyraft: &Keyraft, path: &str) -> Result<Vec<String>> {
     Ok(names.map(str::to_owned).collect())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn resource_server_is_built_explained_exported_and_switched_off() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-authz", json!({})).await?;
@@ -88,7 +88,7 @@ async fn resource_server_is_built_explained_exported_and_switched_off() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn each_type_of_policy_is_created_and_survives_an_edit() -> Result<()> {
     let keyraft = keyraft().await?;
     let script = json!({"name": "script", "type": "js", "config": {"code": MARKUP}});
@@ -146,7 +146,7 @@ async fn each_type_of_policy_is_created_and_survives_an_edit() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn long_lists_are_paged_and_never_offered_whole() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-resources", json!({})).await?;
@@ -218,7 +218,7 @@ async fn admin_permission_is_created_and_explained() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn version_1_has_a_permissions_tab_that_leads_to_each_permission() -> Result<()> {
     let keyraft = crate::in_process(&["--features=admin-fine-grained-authz:v1,token-exchange"]).await?;
     let provider =

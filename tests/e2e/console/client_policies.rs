@@ -85,7 +85,7 @@ async fn policy_and_profile_are_built_from_forms_and_edited_as_json() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registration_policy_and_initial_access_token_are_created_and_deleted() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-client-registration", json!({})).await?;

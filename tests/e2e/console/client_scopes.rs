@@ -54,7 +54,7 @@ async fn client_scope_is_created_edited_assigned_and_deleted() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn mapper_is_added_edited_and_deleted_at_clients_and_scopes() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-mappers", json!({})).await?;
@@ -102,7 +102,7 @@ async fn mapper_is_added_edited_and_deleted_at_clients_and_scopes() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn imported_mappers_keep_their_effect_and_lesser_roles_are_refused() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-mappers-old", json!({})).await?;

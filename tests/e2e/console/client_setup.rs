@@ -10,7 +10,7 @@ use crate::keyraft;
 const PKCE: &str = "attributes/pkce.code.challenge.method";
 const GITEA: &str = "https://git.test/user/oauth2/keyraft/callback";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn only_a_confidential_client_may_be_added_without_pkce() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-pkce", json!({})).await?;
@@ -40,7 +40,7 @@ async fn only_a_confidential_client_may_be_added_without_pkce() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn setup_has_the_endpoints_of_the_discovery_document() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-endpoints", json!({})).await?;
@@ -67,7 +67,7 @@ async fn setup_has_the_endpoints_of_the_discovery_document() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_setup_shows_the_signing_certificate_and_adds_only_missing_attributes() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-saml-setup", json!({})).await?;
@@ -96,7 +96,7 @@ async fn saml_setup_shows_the_signing_certificate_and_adds_only_missing_attribut
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn settings_fold_what_a_client_does_not_use() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-client-folds", json!({})).await?;
@@ -174,7 +174,7 @@ async fn application_url_and_one_tick_give_login_groups_logout_and_a_launcher_li
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn find_knows_keycloaks_labels_and_the_manual() -> Result<()> {
     let keyraft = crate::fresh_keyraft().await?;
     let realm = keyraft.realm("console-labels", json!({})).await?;

@@ -141,7 +141,7 @@ async fn assistant_creates_each_kind_with_safe_settings_and_working_examples() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn each_form_changes_only_its_fields_and_shows_no_secret() -> Result<()> {
     if keyraft_harness::skip_without(&["curl"]) {
         return Ok(());
@@ -226,7 +226,7 @@ async fn each_form_changes_only_its_fields_and_shows_no_secret() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn keys_are_generated_uploaded_and_downloaded() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-clients-keys", json!({})).await?;
@@ -260,7 +260,7 @@ async fn keys_are_generated_uploaded_and_downloaded() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn scopes_and_nodes_are_changed_and_a_client_is_copied_and_deleted() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-clients-copy", json!({})).await?;
@@ -326,7 +326,7 @@ async fn scopes_and_nodes_are_changed_and_a_client_is_copied_and_deleted() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn secret_needs_a_fresh_sign_in_and_all_permissions_of_the_service_account() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-clients-roles", json!({})).await?;

@@ -40,7 +40,7 @@ fn every_admin_operation_has_a_page_or_a_stated_reason() {
     assert!(problems.iter().all(|(_, operations)| operations.is_empty()), "{problems:#?}");
 }
 
-#[test]
+#[crate::ci_test]
 fn no_role_opens_or_submits_a_page_whose_operations_the_api_denies() {
     let operations = operations();
     let pairs = AdminRole::ALL.into_iter().flat_map(|one| AdminRole::ALL.map(|other| [one, other]));
@@ -65,7 +65,7 @@ fn no_role_opens_or_submits_a_page_whose_operations_the_api_denies() {
     assert!(wider.is_empty(), "{wider:#?}");
 }
 
-#[test]
+#[crate::ci_test]
 fn every_form_needs_a_fresh_sign_in_unless_it_is_listed() {
     let lines = include_str!("forms-without-a-fresh-sign-in.txt").lines();
     let listed: BTreeSet<_> = lines.filter(|line| !line.starts_with('#')).collect();

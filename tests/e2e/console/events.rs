@@ -53,7 +53,7 @@ async fn operator(keyraft: &Keyraft, realm: &Realm<'_>) -> Result<Console> {
     Console::sign_in(realm, "master", &person).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn home_leads_through_the_first_steps_and_reports_what_needs_attention() -> Result<()> {
     let keyraft = fresh_keyraft().await?;
     let mut console = operator(&keyraft, &keyraft.realm_to_be("master")).await?;
@@ -199,7 +199,7 @@ async fn events_are_filtered_shown_exported_and_cleared() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sessions_are_listed_searched_ended_and_revoked() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-sessions", json!({})).await?;
@@ -277,7 +277,7 @@ async fn sessions_are_listed_searched_ended_and_revoked() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn search_finds_names_and_ids_that_the_caller_may_view() -> Result<()> {
     let keyraft = keyraft().await?;
     let provider = json!({"alias": "zebra-idp", "providerId": "oidc", "enabled": false});

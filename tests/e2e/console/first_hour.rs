@@ -12,7 +12,7 @@ use crate::{keyraft, support::server::in_process};
 const RECOMMENDED: &str = "settings/recommended";
 const OFFER: &str = "Apply recommended settings…";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn new_installation_warns_only_of_its_temporary_administrator_and_offers_the_settings() -> Result<()> {
     let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &[]).await?;
     let master = keyraft.realm_to_be("master");
@@ -53,7 +53,7 @@ async fn new_installation_warns_only_of_its_temporary_administrator_and_offers_t
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn only_a_holder_of_every_admin_role_adds_an_administrator() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("added-administrator", json!({})).await?;
@@ -74,7 +74,7 @@ async fn only_a_holder_of_every_admin_role_adds_an_administrator() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn recommended_settings_keep_stricter_values_and_spare_a_tool_unless_asked() -> Result<()> {
     let keyraft = keyraft().await?;
     let robot = json!({
@@ -113,7 +113,7 @@ async fn admin_protections_are_not_ticked_in_a_realm_with_fine_grained_permissio
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn period_of_a_fresh_sign_in_is_set_by_the_administrators_own_realm() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let settings = json!({"attributes": {"keyraft.console.fresh-sign-in": "3600"}});
@@ -134,7 +134,7 @@ async fn period_of_a_fresh_sign_in_is_set_by_the_administrators_own_realm() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn period_of_a_fresh_sign_in_must_be_a_number_in_its_range() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("checked-period", json!({})).await?;
@@ -148,7 +148,7 @@ async fn period_of_a_fresh_sign_in_must_be_a_number_in_its_range() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn history_shows_the_values_that_the_recommended_settings_replaced() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("former-values", json!({"passwordPolicy": "length(6)"})).await?;

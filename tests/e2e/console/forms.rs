@@ -30,7 +30,7 @@ fn faults(screen: &Screen) -> Vec<String> {
     too_many.into_iter().chain(is_instruction.then_some(heading)).collect()
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn no_create_form_shows_more_than_ten_fields_and_no_heading_is_an_instruction() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = furnished_realm(&keyraft).await?;
@@ -61,7 +61,7 @@ async fn names(console: &mut Console, search: &str) -> Result<Vec<String>> {
     Ok(serde_json::from_value(answer["names"].take())?)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn picker_lists_only_names_that_the_administrator_may_view() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({
@@ -100,7 +100,7 @@ async fn picker_lists_only_names_that_the_administrator_may_view() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn picker_works_without_scripts_and_saves_nothing() -> Result<()> {
     let keyraft = keyraft().await?;
     let client = format!("shop {MARKUP}");
@@ -126,7 +126,7 @@ async fn picker_works_without_scripts_and_saves_nothing() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn fold_opens_when_it_holds_an_error() -> Result<()> {
     let keyraft = keyraft().await?;
     let mut console = Console::of(&keyraft.realm("folds", json!({})).await?).await?;
@@ -152,7 +152,7 @@ async fn api_name_of_a_setting_appears_only_in_the_api_call() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn every_assignable_admin_role_has_a_description() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("described", json!({})).await?;

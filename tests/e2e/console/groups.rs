@@ -76,7 +76,7 @@ pub(super) async fn use_every_form(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn groups_and_default_groups_are_managed() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-groups", json!({})).await?;
@@ -127,7 +127,7 @@ async fn group_tree_expands_collapses_searches_and_pages() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn lesser_roles_see_and_change_only_their_part_of_groups() -> Result<()> {
     let keyraft = keyraft().await?;
     let admins =

@@ -43,7 +43,7 @@ async fn assert_refused(console: &mut Console, fields: &[(&str, &str)], cause: &
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn members_reset_the_passwords_of_users_but_not_of_administrators_or_members() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("desk", json!({})).await?;
@@ -158,7 +158,7 @@ async fn each_further_right_is_given_alone_and_reaches_no_administrator_or_membe
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn repeated_set_up_restores_any_missing_part() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("desk-again", json!({})).await?;
@@ -195,7 +195,7 @@ async fn repeated_set_up_restores_any_missing_part() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn set_up_refuses_unsuitable_groups_and_unknown_members_before_it_changes_anything() -> Result<()> {
     let keyraft = keyraft().await?;
     let groups = json!([
@@ -221,7 +221,7 @@ async fn set_up_refuses_unsuitable_groups_and_unknown_members_before_it_changes_
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn set_up_neither_restricts_nor_revives_nor_reuses_other_permissions() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("desk-conflicts", json!({"adminPermissionsEnabled": true})).await?;

@@ -11,7 +11,7 @@ use crate::keyraft;
 
 const SENTENCES: &str = ".timeline > li > div > p:first-child";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn edit_is_listed_with_its_reason_and_can_be_reverted() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-history", json!({})).await?;
@@ -51,7 +51,7 @@ async fn edit_is_listed_with_its_reason_and_can_be_reverted() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn history_merges_api_changes_is_paged_and_respects_roles() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-history-api", json!({"adminEventsEnabled": true})).await?;
@@ -83,7 +83,7 @@ async fn history_merges_api_changes_is_paged_and_respects_roles() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn only_one_of_several_simultaneous_saves_is_stored() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-history-race", json!({})).await?;
@@ -111,7 +111,7 @@ async fn only_one_of_several_simultaneous_saves_is_stored() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn every_admin_operation_with_an_event_has_a_sentence() {
     let lines = include_str!("operations-without-an-event.txt").lines();
     let silent: Vec<_> = lines.filter(|line| !line.starts_with('#')).collect();

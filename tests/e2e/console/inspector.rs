@@ -18,7 +18,7 @@ fn row(screen: &Screen, header: &str) -> String {
     screen.texts("tbody tr").into_iter().find(|row| row.starts_with(header)).unwrap_or_default()
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn evaluation_names_the_origin_of_each_claim_and_why_others_are_missing() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-evaluate", json!({})).await?;

@@ -57,7 +57,7 @@ async fn flow_that_admits_nobody_is_saved_only_after_a_question() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn last_administrator_and_the_console_client_are_kept_until_the_question_is_answered() -> Result<()> {
     let keyraft = crate::fresh_keyraft().await?;
     let master = keyraft.realm_to_be("master");

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::Console;
 use crate::keyraft;
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rare_page_is_listed_within_its_area_or_once_the_realm_uses_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("side-column", json!({})).await?;
@@ -23,7 +23,7 @@ async fn rare_page_is_listed_within_its_area_or_once_the_realm_uses_it() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn realm_client_and_user_have_at_most_seven_tabs() -> Result<()> {
     let keyraft = keyraft().await?;
     let clients = json!([{"id": "tabbed", "clientId": "shop", "serviceAccountsEnabled": true}]);

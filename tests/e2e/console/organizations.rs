@@ -22,7 +22,7 @@ fn settings() -> Value {
     })
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn organization_is_created_and_edited_once_the_realm_allows_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-organization", json!({})).await?;
@@ -68,7 +68,7 @@ async fn organization_is_created_and_edited_once_the_realm_allows_it() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn members_and_identity_providers_leave_as_the_confirmation_says() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-members", settings()).await?;
@@ -172,7 +172,7 @@ async fn invitations_are_sent_resent_and_deleted() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rules_of_a_link_and_the_type_of_a_member_are_changed() -> Result<()> {
     let keyraft = keyraft().await?;
     let mut settings = settings();

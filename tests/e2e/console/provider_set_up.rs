@@ -61,7 +61,7 @@ async fn discovery_url_and_credentials_are_tested_and_saved_with_pkce() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn test_of_an_edit_sends_the_stored_secret_only_to_the_stored_url() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-test-secret", json!({})).await?;
@@ -85,7 +85,7 @@ async fn test_of_an_edit_sends_the_stored_secret_only_to_the_stored_url() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn organization_is_set_up_with_its_provider_or_not_at_all() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({
@@ -132,7 +132,7 @@ async fn organization_is_set_up_with_its_provider_or_not_at_all() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn link_form_sets_the_domain_and_the_providers_page_changes_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings =
@@ -159,7 +159,7 @@ async fn link_form_sets_the_domain_and_the_providers_page_changes_it() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unexpected_issuer_is_reported_in_the_test_and_on_saving() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-issuer", json!({})).await?;

@@ -28,7 +28,7 @@ async fn import_file(console: &mut Console, http: &reqwest::Client, file: &str) 
     Ok((answer.status().as_u16(), target.unwrap_or_default().to_owned()))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn identity_provider_is_imported_edited_mapped_and_deleted() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-idp", json!({})).await?;

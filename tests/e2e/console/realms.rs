@@ -74,7 +74,7 @@ fn within(console: &Console, realm: &str) -> Console {
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn new_realm_has_the_recommended_settings_unless_they_are_unticked() -> Result<()> {
     let keyraft = keyraft().await?;
     let mut console = master_user(&keyraft, "founder", "admin", None).await?;
@@ -115,7 +115,7 @@ async fn new_realm_has_the_recommended_settings_unless_they_are_unticked() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn document_title_names_the_page_the_realm_and_the_product_once() -> Result<()> {
     let keyraft = keyraft().await?;
     let mut master = master_user(&keyraft, "title-reader", "admin", None).await?;
@@ -128,7 +128,7 @@ async fn document_title_names_the_page_the_realm_and_the_product_once() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn creation_of_a_realm_starts_its_history() -> Result<()> {
     let keyraft = keyraft().await?;
     for role in ["admin", "create-realm"] {
@@ -141,7 +141,7 @@ async fn creation_of_a_realm_starts_its_history() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn realm_is_created_listed_renamed_and_deleted() -> Result<()> {
     let keyraft = keyraft().await?;
     let mut console = master_user(&keyraft, "creator", "create-realm", None).await?;
@@ -185,7 +185,7 @@ async fn realm_is_created_listed_renamed_and_deleted() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn realm_import_ends_on_its_report_and_needs_the_privilege() -> Result<()> {
     let keyraft = keyraft().await?;
     let mut console = master_user(&keyraft, "operator", "admin", None).await?;
@@ -229,7 +229,7 @@ async fn realm_import_ends_on_its_report_and_needs_the_privilege() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn parts_are_imported_by_policy_and_exported_without_secrets() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-parts", json!({})).await?;

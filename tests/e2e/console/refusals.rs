@@ -51,7 +51,7 @@ async fn assert_leads_to_field(console: &mut Console, screen: &Screen, label: &s
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn wrong_redirect_uri_and_missing_pkce_lead_to_their_fields_without_stored_events() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("refusals", json!({"eventsEnabled": false})).await?;
@@ -109,7 +109,7 @@ async fn attempts_are_found_by_username_email_address_and_unknown_name() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn error_id_is_found_only_with_view_events_in_its_realm() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("refusals-own", json!({})).await?;
@@ -137,7 +137,7 @@ async fn error_id_is_found_only_with_view_events_in_its_realm() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn forbidden_account_page_is_logged_and_leads_to_the_roles_of_its_user() -> Result<()> {
     let keyraft = crate::fresh_keyraft().await?;
     let bob = Person {
@@ -165,7 +165,7 @@ async fn forbidden_account_page_is_logged_and_leads_to_the_roles_of_its_user() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn stored_refusal_is_listed_once_and_outlives_the_memory() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("refusals-stored", json!({})).await?;
@@ -192,7 +192,7 @@ async fn stored_refusal_is_listed_once_and_outlives_the_memory() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn fix_leads_to_a_provider_whose_alias_is_new() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("refusals-alias", json!({})).await?;
@@ -206,7 +206,7 @@ async fn fix_leads_to_a_provider_whose_alias_is_new() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_without_a_password_is_not_told_to_have_mistyped_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("refusals-no-password", json!({})).await?;

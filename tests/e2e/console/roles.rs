@@ -7,7 +7,7 @@ use serde_json::json;
 use super::{Console, MARKUP, administrator};
 use crate::keyraft;
 
-#[tokio::test]
+#[crate::ci_test]
 async fn role_is_created_edited_composed_and_deleted() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-roles", json!({})).await?;
@@ -71,7 +71,7 @@ async fn edit_is_previewed_and_never_overwrites_a_concurrent_change() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn viewer_gets_a_read_only_form_and_no_buttons() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-viewer", json!({})).await?;

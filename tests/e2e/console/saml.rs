@@ -111,7 +111,7 @@ async fn client_is_created_by_hand_or_from_metadata_and_edited_without_loss() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn mappers_of_a_saml_scope_appear_in_the_example_response() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-saml-mappers", json!({})).await?;
@@ -152,7 +152,7 @@ async fn mappers_of_a_saml_scope_appear_in_the_example_response() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn new_provider_validates_signatures() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-saml-providers", json!({})).await?;
@@ -208,7 +208,7 @@ async fn new_provider_validates_signatures() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn pasted_message_is_judged_but_not_used_up() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-saml-messages", json!({})).await?;
@@ -253,7 +253,7 @@ async fn pasted_message_is_judged_but_not_used_up() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn metadata_that_names_another_internal_server_is_refused_or_reported() -> Result<()> {
     let keyraft = in_process(&["--outbound-allowed-networks=127.0.0.2"]).await?;
     let realm = keyraft.realm("console-saml-internal", json!({"organizationsEnabled": true})).await?;

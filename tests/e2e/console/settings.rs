@@ -122,7 +122,7 @@ async fn each_settings_page_changes_only_what_was_edited() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn mail_server_is_saved_tested_and_removed_without_showing_its_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -182,7 +182,7 @@ async fn mail_server_is_saved_tested_and_removed_without_showing_its_password() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn texts_are_added_imported_edited_and_deleted() -> Result<()> {
     const LIST: &str = "settings/localization/texts";
     let keyraft = keyraft().await?;
@@ -213,7 +213,7 @@ async fn texts_are_added_imported_edited_and_deleted() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn event_settings_and_realm_settings_have_separate_permissions() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({"attributes": {"adminEventsExpiration": "60"}});
@@ -241,7 +241,7 @@ async fn event_settings_and_realm_settings_have_separate_permissions() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saving_an_authentication_policy_keeps_the_other_settings() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings =
@@ -259,7 +259,7 @@ async fn saving_an_authentication_policy_keeps_the_other_settings() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn smtp_port_is_checked_alike_by_the_api_and_the_console() -> Result<()> {
     let keyraft = keyraft().await?;
     let server = |port: &str| json!({"smtpServer": {"from": "id@keyraft.example", "port": port}});
@@ -281,7 +281,7 @@ async fn smtp_port_is_checked_alike_by_the_api_and_the_console() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn identity_provider_page_names_what_a_login_would_refuse() -> Result<()> {
     let keyraft = keyraft().await?;
     let provider =

@@ -26,7 +26,7 @@ async fn log_in(agent: &mut Agent, url: &str, person: &Person) -> Result<Screen>
     Screen::new(agent.send(&form).await?)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sign_in_returns_to_the_requested_page_and_leaves_no_token_in_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("deep", json!({"eventsEnabled": true})).await?;
@@ -55,7 +55,7 @@ async fn sign_in_returns_to_the_requested_page_and_leaves_no_token_in_it() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn session_ends_with_logout_revocation_and_disabling_and_follows_the_roles() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("ending", json!({})).await?;
@@ -80,7 +80,7 @@ async fn session_ends_with_logout_revocation_and_disabling_and_follows_the_roles
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn form_is_not_saved_from_another_site_or_by_htmx() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("csrf", json!({})).await?;
@@ -128,7 +128,7 @@ async fn authorization_response_is_accepted_only_in_the_browser_that_asked() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn dangerous_act_requires_a_recent_credential() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("stale", json!({"roles": {"realm": [{"id": "old", "name": "old"}]}})).await?;
@@ -154,7 +154,7 @@ async fn dangerous_act_requires_a_recent_credential() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn console_lives_on_the_admin_host() -> Result<()> {
     let settings = [("KC_HOSTNAME", "https://sso.test"), ("KC_HOSTNAME_ADMIN", "https://admin.test/inner")];
     let keyraft = Keyraft::start_with(BINARY, &["start-dev"], &settings).await?;
@@ -177,7 +177,7 @@ async fn console_lives_on_the_admin_host() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn disabled_console_is_not_served_but_the_api_is() -> Result<()> {
     let keyraft = Keyraft::start_with(BINARY, &["start-dev", "--features-disabled=admin"], &[]).await?;
     for path in ["/admin", "/admin/master/console/", "/admin/master/console/master/home"] {

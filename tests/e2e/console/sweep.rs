@@ -72,7 +72,7 @@ fn csrf_token(screen: &Screen) -> String {
     screen.attributes("#post input", "value").concat()
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn each_admin_role_sees_and_does_only_what_it_may() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = furnished_realm(&keyraft).await?;
@@ -123,7 +123,7 @@ async fn each_admin_role_sees_and_does_only_what_it_may() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn every_route_rejects_outsiders_and_forged_forms() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = furnished_realm(&keyraft).await?;

@@ -24,7 +24,7 @@ fn master_administrator() -> Person {
     Person { id: String::new(), name: "admin".into(), password: "admin".into(), otp_secret: String::new() }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_signs_in_to_an_unchanged_client_and_is_signed_out() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-test-sign-in", json!({})).await?;

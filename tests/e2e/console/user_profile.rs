@@ -89,7 +89,7 @@ async fn attribute_is_created_validated_grouped_moved_and_deleted() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn profile_forms_keep_what_they_do_not_show() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-profile-json", json!({})).await?;
@@ -130,7 +130,7 @@ async fn profile_forms_keep_what_they_do_not_show() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unreadable_profile_is_replaced_only_by_the_json_editor() -> Result<()> {
     let keyraft = keyraft().await?;
     let broken = r#"{"attributes": "nope"}"#;

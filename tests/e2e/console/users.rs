@@ -36,7 +36,7 @@ async fn set_profile(realm: &Realm<'_>, more: Value) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_is_created_and_edited_by_the_user_profile() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-user-profile", json!({})).await?;
@@ -130,7 +130,7 @@ async fn user_is_created_and_edited_by_the_user_profile() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn credentials_are_managed_and_links_are_emailed() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -182,7 +182,7 @@ async fn credentials_are_managed_and_links_are_emailed() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn groups_roles_consents_and_links_are_added_and_removed() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-user-links", json!({})).await?;
@@ -236,7 +236,7 @@ async fn groups_roles_consents_and_links_are_added_and_removed() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn impersonation_signs_the_browser_in_where_the_realm_shares_the_host() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-impersonation", json!({})).await?;
@@ -273,7 +273,7 @@ async fn impersonation_signs_the_browser_in_where_the_realm_shares_the_host() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn lesser_roles_see_and_change_only_what_the_api_allows() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-user-roles", json!({})).await?;

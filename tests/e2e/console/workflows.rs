@@ -11,7 +11,7 @@ use crate::{
 
 const PREVIEW: (&str, &str) = ("_test", "Show who is affected");
 
-#[tokio::test]
+#[crate::ci_test]
 async fn workflow_templates_show_who_is_affected_before_they_are_saved() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = shop(&keyraft, "workflow-templates").await?;
@@ -70,7 +70,7 @@ async fn workflow_editor_keeps_the_text_on_an_error() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn workflow_is_taken_over_and_its_steps_are_started_moved_and_cancelled() -> Result<()> {
     let keyraft = keyraft().await?;
     let file =

@@ -111,7 +111,7 @@ fn user_role() -> Value {
     json!([{"id": "user", "name": "user"}])
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_follows_joiners_movers_and_leavers() -> Result<()> {
     let keyraft = keyraft().await?;
     let it = Sending::provisioned(&keyraft).await?;
@@ -141,7 +141,7 @@ async fn provisioning_follows_joiners_movers_and_leavers() -> Result<()> {
     it.settles_at("(anna) bob (eve) joe the \"crew\"=bob,joe").await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_holds_a_mass_removal_until_it_is_confirmed() -> Result<()> {
     let keyraft = keyraft().await?;
     let it = Sending::provisioned(&keyraft).await?;
@@ -196,7 +196,7 @@ async fn provisioning_adopts_an_account_only_if_allowed_and_never_that_of_anothe
     it.app.until("(ann) bob staff=bob").await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_undoes_requests_whose_answers_were_lost() -> Result<()> {
     let keyraft = keyraft().await?;
     let it = Sending::provisioned(&keyraft).await?;
@@ -212,7 +212,7 @@ async fn provisioning_undoes_requests_whose_answers_were_lost() -> Result<()> {
     it.settles_at("ann bob (eve) staff=ann,bob").await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_waits_for_retry_after_and_takes_no_proxy_error_for_a_removal() -> Result<()> {
     let keyraft = keyraft().await?;
     let it = Sending::provisioned(&keyraft).await?;
@@ -231,7 +231,7 @@ async fn provisioning_waits_for_retry_after_and_takes_no_proxy_error_for_a_remov
     it.settles_at("ann (bob) staff=ann").await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_catches_up_after_a_pause_and_repairs_the_application_on_request() -> Result<()> {
     let keyraft = keyraft().await?;
     let it = Sending::provisioned(&keyraft).await?;
@@ -251,7 +251,7 @@ async fn provisioning_catches_up_after_a_pause_and_repairs_the_application_on_re
     it.app.until("ann (bob) eve staff=ann,eve").await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_resends_the_deactivation_of_a_leaver_whom_the_application_reactivated() -> Result<()> {
     let keyraft = keyraft().await?;
     let it = Sending::provisioned(&keyraft).await?;
@@ -268,7 +268,7 @@ async fn provisioning_resends_the_deactivation_of_a_leaver_whom_the_application_
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_omits_unverified_addresses_and_members_of_a_disabled_organization() -> Result<()> {
     let keyraft = keyraft().await?;
     let mut acme = json!({"id": "acme", "name": "acme", "alias": "acme", "enabled": true, "domains": [{"name": "acme.test"}]});

@@ -97,7 +97,7 @@ fn user(name: &str, more: &Value) -> Value {
     overridden(json!({"id": name, "username": name, "enabled": true}), more)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn token_is_shown_once_and_opens_only_its_own_scim_endpoint_until_revoked() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = scim_realm(&keyraft, "own", json!({})).await?;
@@ -120,7 +120,7 @@ async fn token_is_shown_once_and_opens_only_its_own_scim_endpoint_until_revoked(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn token_records_a_use_hourly_and_expires() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = scim_realm(&keyraft, "expiring", json!({})).await?;
@@ -139,7 +139,7 @@ async fn token_records_a_use_hourly_and_expires() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn token_inputs_are_validated() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = scim_realm(&keyraft, "inputs", json!({"organizationsEnabled": true})).await?;
@@ -184,7 +184,7 @@ async fn admin_events_name_the_token_and_never_hold_it() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn console_turns_scim_on_and_maps_an_attribute() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("mapped", json!({})).await?;

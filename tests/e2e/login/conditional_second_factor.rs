@@ -75,7 +75,7 @@ async fn asks_alice(keyraft: &Keyraft, name: &str, condition: &str, settings: Va
     Ok((after.status == 200 && after.form()?.has("otp"), without != 200))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn role_condition_matches_client_roles_and_realm_roles() -> Result<()> {
     let keyraft = keyraft().await?;
     let role = |name: &str| json!({ "condUserRole": name, "negate": "false" });
@@ -103,7 +103,7 @@ async fn attribute_condition_matches_patterns_group_attributes_and_email() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unmatched_condition_requires_no_otp() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({ "attribute_name": "email", "attribute_expected_value": "alice", "regex": "true" });

@@ -27,7 +27,7 @@ async fn asking<'a>(
     Shop::open_with(realm, name, more).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn consent_page_is_skipped_when_it_would_be_empty() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("quiet", json!({})).await?;
@@ -46,7 +46,7 @@ async fn consent_page_is_skipped_when_it_would_be_empty() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn consent_is_required_for_a_client_shown_on_the_consent_screen() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("itself", json!({})).await?;
@@ -73,7 +73,7 @@ async fn consent_is_required_for_a_client_shown_on_the_consent_screen() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn consent_page_has_the_lifespan_of_an_action_page() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     if keyraft.skip_unless_own() {
@@ -123,7 +123,7 @@ async fn a_client_inherits_no_consent_with_the_id_of_a_deleted_one() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn consent_page_shows_the_shared_data() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("shown", json!({})).await?;

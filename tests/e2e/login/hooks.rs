@@ -18,7 +18,7 @@ async fn error_of_test(realm: &Realm<'_>) -> Result<Value> {
     Ok(result["error"].clone())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn hook_inputs_are_validated_and_its_name_and_kind_are_fixed() -> Result<()> {
     let keyraft = keyraft().await?;
     let mock = MockHook::start().await?;
@@ -57,7 +57,7 @@ async fn hook_inputs_are_validated_and_its_name_and_kind_are_fixed() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn hook_test_names_each_failure_and_passes_during_a_rotation() -> Result<()> {
     let keyraft = keyraft().await?;
     let mock = MockHook::start().await?;
@@ -83,7 +83,7 @@ async fn hook_test_names_each_failure_and_passes_during_a_rotation() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn hook_is_imported_and_exported_and_its_secret_is_never_shown() -> Result<()> {
     let keyraft = keyraft().await?;
     let mock = MockHook::start().await?;

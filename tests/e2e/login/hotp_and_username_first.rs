@@ -45,7 +45,7 @@ pub(crate) async fn by_count(shop: &Shop<'_>, person: &Person, counter: u64) -> 
     Ok(shop.token(&form).await?.status)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn hotp_is_single_use_in_the_browser() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("counter", json!({ "otpPolicyType": "hotp" })).await?;
@@ -73,7 +73,7 @@ async fn hotp_is_single_use_in_the_browser() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn hotp_is_single_use_in_the_direct_grant() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("counter", json!({ "otpPolicyType": "hotp" })).await?;
@@ -108,7 +108,7 @@ async fn concurrent_hotps_are_single_use_and_advance_the_counter() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn username_first_login_shows_two_forms() -> Result<()> {
     let keyraft = keyraft().await?;
     let flows = [
@@ -145,7 +145,7 @@ async fn username_first_login_shows_two_forms() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unknown_username_gets_the_otp_form_too() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {

@@ -52,7 +52,7 @@ fn in_arabic_digits(code: &str) -> String {
     code.chars().filter_map(|digit| char::from_u32(0x660 + digit.to_digit(10)?)).collect()
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn profile_form_keeps_the_values_that_were_not_touched() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -129,7 +129,7 @@ async fn every_form_of_a_name_identifies_one_user() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn existing_users_with_forms_of_one_name_sign_in_and_can_be_saved() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -158,7 +158,7 @@ async fn existing_users_with_forms_of_one_name_sign_in_and_can_be_saved() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_link_for_an_international_address_goes_to_its_ascii_domain() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -183,7 +183,7 @@ async fn reset_link_for_an_international_address_goes_to_its_ascii_domain() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn organization_knows_both_forms_of_a_domain() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -211,7 +211,7 @@ async fn organization_knows_both_forms_of_a_domain() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn otp_is_accepted_in_arabic_digits() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -242,7 +242,7 @@ async fn otp_is_accepted_in_arabic_digits() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_is_accepted_in_every_unicode_form_and_fails_once() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -275,7 +275,7 @@ async fn password_is_accepted_in_every_unicode_form_and_fails_once() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn search_finds_a_name_of_several_words() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -314,7 +314,7 @@ async fn search_finds_a_name_of_several_words() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn many_lookalikes_hide_no_holder_of_a_name() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {

@@ -22,7 +22,7 @@ pub(crate) async fn try_password(
     agent.send(&form).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn wrong_password_and_unknown_username_show_the_form_again() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("wrong", json!({})).await?;
@@ -43,7 +43,7 @@ async fn wrong_password_and_unknown_username_show_the_form_again() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn single_sign_on_works_across_clients() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("sso", json!({})).await?;
@@ -60,7 +60,7 @@ async fn single_sign_on_works_across_clients() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn disabled_user_cannot_sign_in() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("disabled", json!({})).await?;
@@ -77,7 +77,7 @@ async fn disabled_user_cannot_sign_in() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn otp_is_required_of_users_who_have_one() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("otp", json!({})).await?;
@@ -125,7 +125,7 @@ async fn brute_force_lockout_rejects_even_the_right_password() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn cancelled_login_returns_an_error_to_the_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("cancel", json!({})).await?;

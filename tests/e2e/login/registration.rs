@@ -56,7 +56,7 @@ async fn a_new_account_is_made_once_and_signed_in() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registration_uses_the_email_as_username_and_verifies_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -82,7 +82,7 @@ async fn registration_uses_the_email_as_username_and_verifies_it() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn disabled_registration_creates_no_account() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("closed", json!({ "registrationAllowed": true })).await?;

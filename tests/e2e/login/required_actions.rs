@@ -44,7 +44,7 @@ pub(crate) async fn set_up(agent: &mut Agent, page: &Answer) -> Result<(String, 
     Ok((secret, agent.send(&form).await?))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn otp_is_set_up_at_login_and_required_afterwards() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("codes", json!({})).await?;
@@ -104,7 +104,7 @@ async fn application_initiated_action_reports_its_status() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn terms_are_accepted_once_or_the_client_gets_an_error() -> Result<()> {
     let keyraft = keyraft().await?;
     let terms = json!({
@@ -131,7 +131,7 @@ async fn terms_are_accepted_once_or_the_client_gets_an_error() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_update_fails_after_logout_or_disabling() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("late", json!({})).await?;
@@ -156,7 +156,7 @@ async fn password_update_fails_after_logout_or_disabling() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_update_rejects_a_replayed_finished_login() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("copied", json!({})).await?;
@@ -177,7 +177,7 @@ async fn password_update_rejects_a_replayed_finished_login() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn application_initiated_action_requires_recent_authentication() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = keyraft.realm("recent", json!({ "passwordPolicy": "maxAuthAge(30)" })).await?;
@@ -199,7 +199,7 @@ async fn application_initiated_action_requires_recent_authentication() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn otp_used_for_setup_cannot_be_reused_to_sign_in() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("first", json!({})).await?;
@@ -220,7 +220,7 @@ async fn otp_used_for_setup_cannot_be_reused_to_sign_in() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_form_of_an_action_lasts_for_its_own_lifespan() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let policy = json!({ "passwordPolicy": "maxAuthAge(30)" });
@@ -245,7 +245,7 @@ async fn the_form_of_an_action_lasts_for_its_own_lifespan() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn impersonation_does_not_count_as_recent_authentication() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("posing", json!({})).await?;

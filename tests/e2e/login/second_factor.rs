@@ -73,7 +73,7 @@ async fn enrol(agent: &mut Agent, page: &Answer) -> Result<Answer> {
     submit(agent, page, &[("totp", &code_now(&keyraft_crypto::encoding::base32(secret.as_bytes())))]).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_clients_requirement_holds_under_single_sign_on_and_in_the_password_grant() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, &PASSWORD_ONLY, json!({})).await?;
@@ -106,7 +106,7 @@ async fn a_clients_requirement_holds_under_single_sign_on_and_in_the_password_gr
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn listed_users_enrol_a_factor_and_enrol_again_after_it_is_deleted() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let settings = json!({
@@ -159,7 +159,7 @@ async fn listed_users_enrol_a_factor_and_enrol_again_after_it_is_deleted() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn neither_a_weaker_client_nor_a_password_reset_replaces_a_required_factor() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -198,7 +198,7 @@ async fn a_brokered_login_is_one_factor_unless_the_realm_trusts_the_provider() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn one_otp_does_not_count_twice() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm =
@@ -227,7 +227,7 @@ async fn one_otp_does_not_count_twice() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_console_shows_who_is_affected_and_refuses_unknown_roles() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("page", json!({ "groups": [{ "name": "desk" }] })).await?;
@@ -265,7 +265,7 @@ async fn the_console_shows_who_is_affected_and_refuses_unknown_roles() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_password_login_does_not_clear_wrong_codes() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, &PASSWORD_ONLY, json!({ "bruteForceProtected": true })).await?;
@@ -284,7 +284,7 @@ async fn a_password_login_does_not_clear_wrong_codes() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_consoles_requirement_holds_at_its_api() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("apis", json!({})).await?;
@@ -308,7 +308,7 @@ async fn a_consoles_requirement_holds_at_its_api() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_admin_consoles_requirement_holds_for_impersonation_by_exchange() -> Result<()> {
     let keyraft = in_process(&["--features=token-exchange,admin-fine-grained-authz:v1"]).await?;
     let realm = keyraft.realm("exchange", json!({})).await?;
@@ -327,7 +327,7 @@ async fn the_admin_consoles_requirement_holds_for_impersonation_by_exchange() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_earlier_offline_session_gains_the_second_factor() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, &PASSWORD_ONLY, json!({})).await?;

@@ -12,7 +12,7 @@ use crate::{
     support::shop::{Shop, parameter},
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn form_of_an_earlier_step_continues_to_the_same_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("stale", json!({})).await?;
@@ -40,7 +40,7 @@ async fn form_of_an_earlier_step_continues_to_the_same_client() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn form_without_cookies_reports_it_and_continues_to_the_same_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("lost", json!({})).await?;
@@ -104,7 +104,7 @@ async fn error_response_names_what_to_change() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn old_form_is_checked_against_the_current_client_settings() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("since", json!({})).await?;
@@ -131,7 +131,7 @@ async fn old_form_is_checked_against_the_current_client_settings() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn realm_that_requires_https_accepts_no_password_over_http() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("plain", json!({})).await?;

@@ -48,7 +48,7 @@ pub(crate) async fn give_code(agent: &mut Agent, page: &Answer, person: &Person)
     agent.send(&form).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn step_up_requires_only_the_missing_level() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
@@ -72,7 +72,7 @@ async fn step_up_requires_only_the_missing_level() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn new_login_reaches_the_requested_level() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
@@ -101,7 +101,7 @@ async fn new_login_reaches_the_requested_level() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn expired_level_requires_authentication_again() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = climbing(&keyraft, 30).await?;
@@ -126,7 +126,7 @@ async fn expired_level_requires_authentication_again() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn step_up_enrols_a_missing_factor_first() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
@@ -176,7 +176,7 @@ async fn a_password_alone_adds_no_second_device() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn username_with_a_cookie_is_not_fresh_authentication() -> Result<()> {
     let keyraft = keyraft().await?;
     let level = configured("conditional-level-of-authentication", "REQUIRED", "one");
@@ -209,7 +209,7 @@ async fn username_with_a_cookie_is_not_fresh_authentication() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn device_grant_requires_the_clients_minimum_level() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
@@ -232,7 +232,7 @@ async fn device_grant_requires_the_clients_minimum_level() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_password_alone_removes_no_device() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
@@ -247,7 +247,7 @@ async fn a_password_alone_removes_no_device() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_grant_requires_the_clients_minimum_level() -> Result<()> {
     let keyraft = keyraft().await?;
     let level = |name: &str| configured("conditional-level-of-authentication", "REQUIRED", name);
@@ -287,7 +287,7 @@ async fn bound<'a>(realm: &'a Realm<'a>, alias: &str) -> Result<Shop<'a>> {
         .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_alone_changes_no_otp_device_that_another_client_requires() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
@@ -314,7 +314,7 @@ async fn password_alone_changes_no_otp_device_that_another_client_requires() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn second_otp_device_can_be_added_right_after_the_first() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;

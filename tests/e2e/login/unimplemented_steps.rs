@@ -60,7 +60,7 @@ fn key(kind: &str) -> Value {
     json!({ "type": kind, "userLabel": "key", "credentialData": data.to_string(), "secretData": "{}" })
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_with_a_security_key_cannot_sign_in_without_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let password = json!({ "type": "password", "value": "a long password", "temporary": false });
@@ -93,7 +93,7 @@ async fn user_with_a_security_key_cannot_sign_in_without_it() -> Result<()> {
     assert_refused(&shop, "alice", "a long password", "passkeys-authenticator").await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unimplemented_required_action_fails_the_login() -> Result<()> {
     let keyraft = keyraft().await?;
     let actions = ["sms-enrolment", "CONFIGURE_RECOVERY_AUTHN_CODES", "webauthn-register", "CONFIGURE_TOTP"];
@@ -122,7 +122,7 @@ async fn unimplemented_required_action_fails_the_login() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn verify_email_blocks_unverified_users() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("verify", json!({ "verifyEmail": true })).await?;
@@ -151,7 +151,7 @@ async fn with_flow<'a>(
     keyraft.realm("flow", json!({ "authenticationFlows": [flow], kind: "mine" })).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unknown_authenticator_fails_the_login() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = with_flow(&keyraft, "browserFlow", "auth-username-password-form", "REQUIRED").await?;
@@ -161,7 +161,7 @@ async fn unknown_authenticator_fails_the_login() -> Result<()> {
     assert_refused(&shop, "alice", &alice.password, "acme-risk").await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unknown_authenticator_fails_the_direct_grant() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = with_flow(&keyraft, "directGrantFlow", "direct-grant-validate-username", "REQUIRED").await?;
@@ -175,7 +175,7 @@ async fn unknown_authenticator_fails_the_direct_grant() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn disabled_unknown_authenticator_is_ignored() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = with_flow(&keyraft, "browserFlow", "auth-username-password-form", "DISABLED").await?;
@@ -186,7 +186,7 @@ async fn disabled_unknown_authenticator_is_ignored() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_with_another_authenticator_cannot_use_its_secret() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("clients", json!({})).await?;
@@ -205,7 +205,7 @@ async fn client_with_another_authenticator_cannot_use_its_secret() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_policy_applies_to_every_password_change() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy", json!({ "passwordPolicy": "length(12) and digits(1)" })).await?;
@@ -224,7 +224,7 @@ async fn password_policy_applies_to_every_password_change() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn required_pkce_and_disabled_client_flows_are_enforced() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("switches", json!({})).await?;
@@ -258,7 +258,7 @@ async fn required_pkce_and_disabled_client_flows_are_enforced() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_authentication_follows_the_realms_client_flow() -> Result<()> {
     let keyraft = keyraft().await?;
     for (name, secret, assertion, status) in [
@@ -303,7 +303,7 @@ async fn a_password_that_has_expired_gets_no_tokens() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn token_endpoint_names_unimplemented_features_only_in_events() -> Result<()> {
     let keyraft = keyraft().await?;
     let firebase = json!({
@@ -337,7 +337,7 @@ async fn token_endpoint_names_unimplemented_features_only_in_events() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn expired_client_secret_is_rejected() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("aged", json!({})).await?;
@@ -356,7 +356,7 @@ async fn expired_client_secret_is_rejected() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn pkce_is_not_required_without_a_code() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("implicit", json!({})).await?;

@@ -25,7 +25,7 @@ fn heard_by(ear: &App) -> Value {
     json!({ "attributes": { "backchannel.logout.url": format!("{}/backchannel-logout", ear.url) } })
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn revoking_consent_sends_a_back_channel_logout() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("told", json!({})).await?;
@@ -74,7 +74,7 @@ async fn back_channel_logout_resolves_relative_urls_and_skips_disabled_clients()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn hanging_clients_do_not_delay_other_back_channel_logouts() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("hanging", json!({})).await?;
@@ -104,7 +104,7 @@ async fn hanging_clients_do_not_delay_other_back_channel_logouts() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn hanging_client_uses_bounded_resources_for_back_channel_logouts() -> Result<()> {
     const SESSIONS: usize = 80;
     let keyraft = keyraft().await?;

@@ -8,7 +8,7 @@ use crate::{
     support::shop::{Shop, reply},
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_credentials_grant_issues_a_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("machine", json!({})).await?;
@@ -23,7 +23,7 @@ async fn client_credentials_grant_issues_a_token() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_grant_accepts_only_the_right_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("direct", json!({})).await?;
@@ -50,7 +50,7 @@ async fn password_grant_accepts_only_the_right_password() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn failed_client_authentication_issues_no_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("proof", json!({})).await?;

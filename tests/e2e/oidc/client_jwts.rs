@@ -28,7 +28,7 @@ fn signed(mut claims: Value, more: &Value) -> String {
     mac(HMAC_SHA256, SECRET.as_bytes(), r#"{"alg":"HS256"}"#, &claims.to_string())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_assertion_names_the_issuer_or_an_endpoint_and_may_have_fractional_times() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("assertions", json!({})).await?;
@@ -90,7 +90,7 @@ async fn client_assertion_beside_another_client_id_is_refused() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn request_object_is_refused_if_expired_or_for_another_audience() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("objects", json!({})).await?;
@@ -118,7 +118,7 @@ async fn request_object_is_refused_if_expired_or_for_another_audience() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn parameters_outside_a_request_object_count_unless_the_client_must_sign() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("objects", json!({})).await?;

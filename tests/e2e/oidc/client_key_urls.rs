@@ -86,7 +86,7 @@ async fn authenticate(realm: &Realm<'_>, key: &Forge, kid: &str) -> Result<Reply
     reply(realm.keyraft().http().post(realm.endpoint("token")).form(&form)).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_signature_keys_are_fetched_once_and_outlast_a_failed_fetch_for_a_minute() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("signature-key-url", json!({})).await?;

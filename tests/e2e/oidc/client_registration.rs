@@ -25,7 +25,7 @@ async fn ask(realm: &Realm<'_>, (method, path): (Method, &str), token: &str, bod
     reply(if token.is_empty() { request } else { request.bearer_auth(token) }).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn initial_access_token_is_limited_to_its_count() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("registering", json!({})).await?;
@@ -47,7 +47,7 @@ async fn initial_access_token_is_limited_to_its_count() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registration_token_updates_only_its_own_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("itself", json!({})).await?;
@@ -91,7 +91,7 @@ async fn mine(realm: &Realm<'_>) -> Result<(String, String)> {
     Ok((format!("/clients/{}", made.text("id")?), made.text("registrationAccessToken")?.to_owned()))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registration_token_of_a_disabled_client_is_rejected() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("registering", json!({})).await?;
@@ -119,7 +119,7 @@ fn tenant(value: &str) -> Value {
     })
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_administrators_mapper_may_stay_but_not_change() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("registering", json!({})).await?;
@@ -136,7 +136,7 @@ async fn an_administrators_mapper_may_stay_but_not_change() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_registration_requires_https_if_the_realm_does() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("registering", json!({})).await?;
@@ -149,7 +149,7 @@ async fn client_registration_requires_https_if_the_realm_does() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registration_update_resets_booleans_and_keeps_the_subjects() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("registering", json!({})).await?;
@@ -173,7 +173,7 @@ async fn registration_update_resets_booleans_and_keeps_the_subjects() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_origins_of_trusted_redirect_uris_are_trusted() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("registering", json!({})).await?;
@@ -195,7 +195,7 @@ async fn the_origins_of_trusted_redirect_uris_are_trusted() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registration_update_defaults_to_public_subjects() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("registering", json!({})).await?;
@@ -235,7 +235,7 @@ async fn a_client_cannot_choose_its_secret() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_update_keeps_repeated_metadata_and_deletes_omitted_metadata() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("registering", json!({})).await?;
@@ -267,7 +267,7 @@ async fn an_update_keeps_repeated_metadata_and_deletes_omitted_metadata() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn secret_of_a_more_privileged_client_is_hidden_from_view_clients() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("registering", json!({})).await?;

@@ -9,7 +9,7 @@ use crate::{
     support::shop::{Shop, parameter},
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn code_flow_identifies_the_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("code", json!({})).await?;
@@ -48,7 +48,7 @@ async fn a_code_is_redeemed_once() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn code_is_bound_to_its_client_and_redirect_uri() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("other", json!({})).await?;
@@ -71,7 +71,7 @@ async fn code_is_bound_to_its_client_and_redirect_uri() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_code_with_a_challenge_needs_its_verifier() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("pkce", json!({})).await?;
@@ -99,7 +99,7 @@ async fn a_code_with_a_challenge_needs_its_verifier() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unregistered_redirect_uri_is_never_followed() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("redirect", json!({})).await?;
@@ -113,7 +113,7 @@ async fn unregistered_redirect_uri_is_never_followed() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn prompt_none_without_a_session_returns_login_required() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("silent", json!({})).await?;

@@ -55,7 +55,7 @@ pub(crate) async fn enter(
     Ok(page)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn device_gets_tokens_only_after_approval() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("television", json!({})).await?;
@@ -82,7 +82,7 @@ async fn device_gets_tokens_only_after_approval() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn device_approval_is_required_of_a_signed_in_user_and_can_be_denied() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("no-television", json!({})).await?;
@@ -105,7 +105,7 @@ async fn device_approval_is_required_of_a_signed_in_user_and_can_be_denied() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn device_code_is_bound_to_its_client_verifier_and_lifespan() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = keyraft.realm("proofs", json!({})).await?;

@@ -25,7 +25,7 @@ async fn the_discovery_document_leads_to_endpoints_that_answer() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unknown_realm_returns_404_on_every_endpoint() -> Result<()> {
     let keyraft = keyraft().await?;
 

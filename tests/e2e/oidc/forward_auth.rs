@@ -29,7 +29,7 @@ fn visitor(keyraft: &Keyraft, realm: &Realm<'_>) -> ProxiedBrowser {
     ProxiedBrowser::new(keyraft, realm.name(), "wiki", WIKI)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn forward_auth_signs_in_and_passes_encoded_identity_headers() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({
@@ -146,7 +146,7 @@ async fn forward_auth_binds_cookies_and_codes_to_browser_client_and_host() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn forward_auth_ends_with_the_group_the_session_and_not_before() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm =
@@ -184,7 +184,7 @@ async fn forward_auth_ends_with_the_group_the_session_and_not_before() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn forward_auth_request_cannot_lower_the_clients_default_acr() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;
@@ -200,7 +200,7 @@ async fn forward_auth_request_cannot_lower_the_clients_default_acr() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn forward_auth_checks_postpone_the_idle_timeout() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = keyraft.realm("forward-idle", json!({})).await?;

@@ -21,7 +21,7 @@ fn member(url: &Url, name: &str) -> Result<String> {
     parameter(&Url::parse(&format!("http://fragment/?{fragment}"))?, name)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn front_channel_tokens_require_the_implicit_flow() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("front", json!({ "accessTokenLifespanForImplicitFlow": 77 })).await?;
@@ -63,7 +63,7 @@ async fn client_policy_forbids_front_channel_tokens() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_that_must_sign_requests_rejects_unsigned_ones() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("objects", json!({})).await?;

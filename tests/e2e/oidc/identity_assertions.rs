@@ -89,7 +89,7 @@ async fn identity_assertion_is_bound_to_its_client_scope_and_resource() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn identity_assertion_is_not_widened_by_exchanging_its_token() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("id-jag-exchange", json!({})).await?;
@@ -112,7 +112,7 @@ async fn identity_assertion_is_not_widened_by_exchanging_its_token() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn identity_assertion_is_redeemed_once_even_if_its_provider_allows_reuse() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("id-jag-reuse", json!({})).await?;

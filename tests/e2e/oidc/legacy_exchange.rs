@@ -152,7 +152,7 @@ async fn client_exchanges_a_token_for_an_audience_that_permits_it() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn impersonation_needs_the_permission_of_the_user_or_the_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("impersonation", json!({})).await?;
@@ -202,7 +202,7 @@ async fn impersonation_needs_the_permission_of_the_user_or_the_client() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn serverinfo_reports_the_switched_features() -> Result<()> {
     let switched =
         ["ADMIN_FINE_GRAINED_AUTHZ", "ADMIN_FINE_GRAINED_AUTHZ_V2", "AUTHORIZATION", "TOKEN_EXCHANGE"];

@@ -105,7 +105,7 @@ async fn metadata_document_creates_a_client_that_is_cached_and_updated() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn metadata_document_that_breaks_a_rule_creates_no_client() -> Result<()> {
     let keyraft = start(&[]).await?;
     let documents = Documents::start().await?;
@@ -165,7 +165,7 @@ async fn metadata_document_that_breaks_a_rule_creates_no_client() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn metadata_document_is_not_fetched_without_the_feature_or_past_the_guard() -> Result<()> {
     let documents = Documents::start().await?;
     let id = documents.publish("agent", &json!({}));
@@ -179,7 +179,7 @@ async fn metadata_document_is_not_fetched_without_the_feature_or_past_the_guard(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registrant_cannot_set_attributes_that_grant_access() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("reserved", json!({})).await?;

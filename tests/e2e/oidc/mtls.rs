@@ -50,7 +50,7 @@ async fn check(ca: &str, provider: &str, more: &[(&str, &str)], cases: &[Case<'_
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn mtls_headers_count_only_from_trusted_proxies_and_with_a_verified_chain() -> Result<()> {
     let (root, by_root) = issue("root", None)?;
     let (middle, by_middle) = issue("middle", Some(&by_root))?;

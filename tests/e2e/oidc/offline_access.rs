@@ -15,7 +15,7 @@ async fn code(shop: &Shop<'_>, agent: &mut Agent, person: &Person) -> Result<Str
     parameter(&agent.sign_in(&shop.authorize(&[("scope", "openid offline_access")])?, person).await?, "code")
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn code_exchange_fails_without_the_required_consent() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("unasked", json!({})).await?;
@@ -30,7 +30,7 @@ async fn code_exchange_fails_without_the_required_consent() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn admin_logout_makes_offline_tokens_stale() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = keyraft.realm("stale", json!({})).await?;
@@ -46,7 +46,7 @@ async fn admin_logout_makes_offline_tokens_stale() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn admin_logout_refuses_an_offline_token_of_the_same_second() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = keyraft.realm("same-second", json!({})).await?;
@@ -64,7 +64,7 @@ async fn admin_logout_refuses_an_offline_token_of_the_same_second() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn admin_logout_refuses_an_offline_sessions_access_token_of_the_same_second() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = keyraft.realm("same-second-access", json!({})).await?;
@@ -96,7 +96,7 @@ async fn admin_logout_refuses_an_offline_sessions_access_token_of_the_same_secon
     bail!("no sign-out fell into the second of its refresh")
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_login_for_offline_access_alone_leaves_no_session() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("alone", json!({})).await?;
@@ -129,7 +129,7 @@ async fn a_login_for_offline_access_alone_leaves_no_session() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_spent_offline_token_stays_spent_while_another_keeps_its_session_alive() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = keyraft
@@ -152,7 +152,7 @@ async fn a_spent_offline_token_stays_spent_while_another_keeps_its_session_alive
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn admin_revocation_applies_to_codes_and_introspection() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("back", json!({})).await?;
@@ -175,7 +175,7 @@ async fn admin_revocation_applies_to_codes_and_introspection() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn realm_with_custom_scopes_has_offline_access_and_defaults_on_request() -> Result<()> {
     let keyraft = keyraft().await?;
     let own = json!([{ "name": "mine", "protocol": "openid-connect" }]);

@@ -104,7 +104,7 @@ const TRICKS: [&str; 62] = [
     "vbscript:x",
 ];
 
-#[tokio::test]
+#[crate::ci_test]
 async fn known_redirect_uri_bypasses_are_rejected() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("tricks", json!({})).await?;
@@ -130,7 +130,7 @@ async fn known_redirect_uri_bypasses_are_rejected() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registered_redirect_uris_are_accepted() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("good", json!({})).await?;
@@ -157,7 +157,7 @@ async fn registered_redirect_uris_are_accepted() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unknown_client_never_gets_a_redirect() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("unknown", json!({})).await?;
@@ -185,7 +185,7 @@ async fn unknown_client_never_gets_a_redirect() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn duplicate_parameters_are_rejected_unambiguously() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("twice", json!({})).await?;
@@ -215,7 +215,7 @@ async fn duplicate_parameters_are_rejected_unambiguously() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn redirect_uri_cannot_inject_response_parameters() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("pollution", json!({})).await?;
@@ -267,7 +267,7 @@ async fn client_cannot_register_a_script_uri() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn post_logout_redirect_keeps_its_route() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("routes", json!({})).await?;
@@ -292,7 +292,7 @@ async fn post_logout_redirect_keeps_its_route() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn redirect_uri_may_contain_non_ascii_letters() -> Result<()> {
     const BACK: &str = "https://app.example/rückruf";
     let keyraft = keyraft().await?;
@@ -309,7 +309,7 @@ async fn redirect_uri_may_contain_non_ascii_letters() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn redirect_uri_with_characters_that_browsers_leave_is_escaped_and_redeems_in_either_spelling()
 -> Result<()> {
     let keyraft = keyraft().await?;

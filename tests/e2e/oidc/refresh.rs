@@ -9,7 +9,7 @@ use crate::{
     support::shop::{Shop, claims, parameter},
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_refresh_token_may_be_used_again_where_the_realm_does_not_revoke_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("keep", json!({})).await?;
@@ -25,7 +25,7 @@ async fn a_refresh_token_may_be_used_again_where_the_realm_does_not_revoke_it() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_refresh_token_used_twice_ends_the_session_at_that_client_where_the_realm_revokes_it() -> Result<()>
 {
     let keyraft = keyraft().await?;
@@ -45,7 +45,7 @@ async fn a_refresh_token_used_twice_ends_the_session_at_that_client_where_the_re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn one_of_many_parallel_uses_of_a_revoked_on_use_token_succeeds() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm =
@@ -83,7 +83,7 @@ async fn a_refresh_token_is_of_no_use_to_another_client_or_after_a_change() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn earlier_tokens_stay_valid_after_a_silent_login() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("again", json!({})).await?;
@@ -105,7 +105,7 @@ async fn earlier_tokens_stay_valid_after_a_silent_login() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_refresh_token_that_is_spent_is_not_active() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("spent", json!({ "revokeRefreshToken": true })).await?;
@@ -122,7 +122,7 @@ async fn a_refresh_token_that_is_spent_is_not_active() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn offline_token_revocation_is_per_client_and_its_logout_ends_all() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("refresh", json!({})).await?;
@@ -154,7 +154,7 @@ async fn offline_token_revocation_is_per_client_and_its_logout_ends_all() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_token_whose_successor_was_used_is_stale() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("stale", json!({ "revokeRefreshToken": true })).await?;
@@ -169,7 +169,7 @@ async fn a_token_whose_successor_was_used_is_stale() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn refreshed_tokens_keep_the_nonce_only_with_the_backwards_compatible_mapper() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("nonce", json!({})).await?;

@@ -30,7 +30,7 @@ async fn serve(documents: Vec<(&'static str, String)>) -> Result<String> {
     Ok(url)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registered_client_gets_its_urls_back_and_signs_in_with_them() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("self-registered", json!({})).await?;

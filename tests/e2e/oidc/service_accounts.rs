@@ -17,7 +17,7 @@ async fn account_of(shop: &Shop<'_>) -> Result<String> {
     Ok(shop.realm.path(&format!("/users/{}", account["id"].as_str().context("no id")?)))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn service_account_cannot_be_given_a_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("accounts", json!({})).await?;
@@ -34,7 +34,7 @@ async fn service_account_cannot_be_given_a_password() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn service_account_cannot_sign_in_with_an_imported_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let name = "service-account-shop";
@@ -91,7 +91,7 @@ async fn disabled_or_deleted_service_account_is_reported_and_restored_by_an_upda
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn service_account_token_is_limited_by_the_session_lifespan() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({ "accessTokenLifespan": 86_400, "ssoSessionMaxLifespan": 3_600 });

@@ -11,7 +11,7 @@ use crate::{
     support::shop::{REDIRECT, Shop, claims, parameter},
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn logout_invalidates_all_tokens_of_the_session() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("out", json!({})).await?;
@@ -37,7 +37,7 @@ async fn logout_invalidates_all_tokens_of_the_session() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_application_may_end_the_session_without_a_browser() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("back", json!({})).await?;
@@ -54,7 +54,7 @@ async fn an_application_may_end_the_session_without_a_browser() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn revocation_invalidates_the_token_and_reveals_nothing() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("revoked", json!({})).await?;
@@ -87,7 +87,7 @@ async fn admin_logout_ends_all_sessions_of_the_user() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn post_logout_redirect_uri_must_be_registered() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("after", json!({})).await?;
@@ -110,7 +110,7 @@ async fn post_logout_redirect_uri_must_be_registered() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn realm_not_before_invalidates_cookies() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("revoked", json!({})).await?;
@@ -127,7 +127,7 @@ async fn realm_not_before_invalidates_cookies() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_change_logout_uses_each_clients_subject() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("others", json!({})).await?;
@@ -157,7 +157,7 @@ async fn password_change_logout_uses_each_clients_subject() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_can_enable_a_logout_confirmation_page() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("confirmed", json!({})).await?;

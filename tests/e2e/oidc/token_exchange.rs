@@ -39,7 +39,7 @@ pub(crate) async fn exchange(service: &Shop<'_>, token: &str, more: &[(&str, &st
     service.token(&form).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn token_exchange_issues_a_token_for_the_next_audience() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("exchange", json!({})).await?;
@@ -74,7 +74,7 @@ async fn token_exchange_issues_a_token_for_the_next_audience() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_exchange_gives_no_refresh_token_beyond_the_online_session() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("exchange", json!({})).await?;
@@ -98,7 +98,7 @@ async fn an_exchange_gives_no_refresh_token_beyond_the_online_session() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn revocation_cascades_only_to_exchanged_tokens() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("exchange", json!({})).await?;
@@ -127,7 +127,7 @@ async fn revocation_cascades_only_to_exchanged_tokens() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn introspection_does_not_widen_a_narrowed_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("exchange", json!({})).await?;

@@ -58,7 +58,7 @@ async fn doctor_and_the_home_page_name_each_weak_setting() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn doctor_counts_the_directory_users_who_have_a_stored_password() -> Result<()> {
     let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &[]).await?;
     let password = json!([{ "type": "password", "value": "stored" }]);
@@ -84,7 +84,7 @@ async fn doctor_counts_the_directory_users_who_have_a_stored_password() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn home_page_warns_of_registration_without_a_verified_address() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("open", json!({ "registrationAllowed": true })).await?;

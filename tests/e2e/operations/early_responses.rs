@@ -97,7 +97,7 @@ async fn early_rejection_reaches_a_client_that_reads_after_sending() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn stream_is_drained_and_not_reset_after_an_early_response() -> Result<()> {
     let keyraft = keyraft().await?;
     let (client, connection) = h2::client::handshake(connect(&keyraft).await?).await?;
@@ -119,7 +119,7 @@ async fn stream_is_drained_and_not_reset_after_an_early_response() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn early_response_has_connection_close() -> Result<()> {
     let keyraft = keyraft().await?;
     let url = format!("{}/nobody/lives/here", keyraft.url());
@@ -133,7 +133,7 @@ async fn early_response_has_connection_close() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn header_limit_also_applies_on_a_reused_connection() -> Result<()> {
     let keyraft = keyraft().await?;
     let small = "GET /realms/master HTTP/1.1";
@@ -152,7 +152,7 @@ async fn header_limit_also_applies_on_a_reused_connection() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn expect_continue_is_rejected_before_the_body_is_sent() -> Result<()> {
     let keyraft = keyraft().await?;
     let mut line = RawConnection::open(&keyraft).await?;

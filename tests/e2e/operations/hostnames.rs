@@ -160,7 +160,7 @@ fn foreign(all: &[(String, String)]) -> Vec<&(String, String)> {
     all.iter().filter(|(_, text)| text.contains("evil.example") || text.contains(":6666")).collect()
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn generated_urls_ignore_spoofed_host_headers() -> Result<()> {
     let keyraft = production(&[]).await?;
 
@@ -174,7 +174,7 @@ async fn generated_urls_ignore_spoofed_host_headers() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn proxy_headers_are_accepted_only_from_trusted_addresses() -> Result<()> {
     // The test connects from a loopback address, so only the first server takes it for its proxy.
     for (trusted_addresses, expected_issuer) in [
@@ -203,7 +203,7 @@ async fn proxy_headers_are_accepted_only_from_trusted_addresses() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn trusted_proxy_cannot_override_a_configured_hostname() -> Result<()> {
     let keyraft =
         production(&[("KC_PROXY_HEADERS", "xforwarded"), ("KC_PROXY_TRUSTED_ADDRESSES", LOOPBACK)]).await?;
@@ -214,7 +214,7 @@ async fn trusted_proxy_cannot_override_a_configured_hostname() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn realm_frontend_url_overrides_the_hostname() -> Result<()> {
     let keyraft = production(&[]).await?;
     let realm = keyraft
@@ -230,7 +230,7 @@ async fn realm_frontend_url_overrides_the_hostname() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn dynamic_backchannel_changes_only_backchannel_urls() -> Result<()> {
     let keyraft = production(&[("KC_HOSTNAME_BACKCHANNEL_DYNAMIC", "true")]).await?;
 
@@ -249,7 +249,7 @@ async fn dynamic_backchannel_changes_only_backchannel_urls() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invalid_host_is_rejected_where_it_would_be_used() -> Result<()> {
     let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &[]).await?;
     let document = format!("{}/realms/master/.well-known/openid-configuration", keyraft.url());
@@ -265,7 +265,7 @@ async fn invalid_host_is_rejected_where_it_would_be_used() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn everything_works_below_a_path() -> Result<()> {
     let keyraft =
         production(&[("KC_HTTP_RELATIVE_PATH", "/auth"), ("KC_HOSTNAME", "https://sso.example.com")]).await?;
@@ -290,7 +290,7 @@ async fn everything_works_below_a_path() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn cookies_over_https_are_bound_to_the_host_and_to_the_realm() -> Result<()> {
     let keyraft = production(&[]).await?;
     let realm = keyraft.realm("jar", json!({})).await?;
@@ -357,7 +357,7 @@ async fn a_cookie_with_two_values_or_without_its_prefix_counts_as_absent() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn cookies_reveal_neither_request_parameters_nor_user_input() -> Result<()> {
     let keyraft = production(&[]).await?;
     let realm = keyraft.realm("sealed", json!({})).await?;
@@ -398,7 +398,7 @@ fn set_cookies(answer: &reqwest::Response) -> Vec<String> {
     lines.filter_map(|line| line.to_str().ok()).map(str::to_owned).collect()
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn admin_token_must_have_this_servers_issuer() -> Result<()> {
     let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &[]).await?;
     let token = keyraft.token().await?;
@@ -412,7 +412,7 @@ async fn admin_token_must_have_this_servers_issuer() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn admin_urls_use_the_admin_hostname() -> Result<()> {
     let keyraft = production(&[("KC_HOSTNAME_ADMIN", "https://admin.example.com")]).await?;
 

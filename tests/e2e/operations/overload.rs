@@ -60,7 +60,7 @@ async fn submit(agent: &mut Agent, page: &Answer, values: &[(&str, &str)]) -> Re
     agent.send(&form).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn shed_login_keeps_its_form_and_looks_the_same_for_an_unknown_user() -> Result<()> {
     let (keyraft, hasher) = with_hasher(&[]).await?;
     let realm = keyraft.realm("shed", strict()).await?;
@@ -83,7 +83,7 @@ async fn shed_login_keeps_its_form_and_looks_the_same_for_an_unknown_user() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn shed_password_grant_has_retry_after_and_is_no_failed_login() -> Result<()> {
     let (keyraft, hasher) = with_hasher(&[]).await?;
     let realm = keyraft.realm("shed", strict()).await?;
@@ -128,7 +128,7 @@ async fn login_after_an_overflow_is_shed_before_its_attempt_is_reserved() -> Res
     .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn login_whose_client_stops_waiting_is_no_failed_login() -> Result<()> {
     let (keyraft, hasher) = with_hasher(&[]).await?;
     let realm = keyraft.realm("gone", strict()).await?;
@@ -151,7 +151,7 @@ async fn login_whose_client_stops_waiting_is_no_failed_login() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn waiting_and_shed_logins_leave_connections_for_refreshes() -> Result<()> {
     let places = std::thread::available_parallelism()?.get().max(4);
     let (keyraft, hasher) = with_hasher(&[&format!("--http-max-connections={}", 4 * places)]).await?;
@@ -186,7 +186,7 @@ async fn waiting_and_shed_logins_leave_connections_for_refreshes() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn shed_registration_keeps_its_values_and_does_not_count() -> Result<()> {
     let (keyraft, hasher) = with_hasher(&[]).await?;
     let realm = keyraft.realm("shed", strict()).await?;
@@ -209,7 +209,7 @@ async fn shed_registration_keeps_its_values_and_does_not_count() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn shed_password_change_uses_up_neither_its_link_nor_its_form() -> Result<()> {
     let (keyraft, hasher) = with_hasher(&[]).await?;
     // With a history, the comparison with the old password is the hash that is shed.
@@ -233,7 +233,7 @@ async fn shed_password_change_uses_up_neither_its_link_nor_its_form() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn shed_admin_request_has_retry_after_and_changes_nothing() -> Result<()> {
     let (keyraft, hasher) = with_hasher(&[]).await?;
     let realm = keyraft.realm("shed", json!({})).await?;
@@ -257,7 +257,7 @@ async fn shed_admin_request_has_retry_after_and_changes_nothing() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn shed_directory_login_reveals_nothing_about_its_password() -> Result<()> {
     let Some(ldap) = OpenLdap::start().await? else { return Ok(()) };
     ldap.apply(&OpenLdap::person_ldif("alice"))?;

@@ -78,7 +78,7 @@ impl List {
 }
 
 /// A database knows a step by its number alone, so an edit would never reach databases that ran it.
-#[test]
+#[crate::ci_test]
 fn released_migrations_keep_their_checksums() -> Result<()> {
     let mut current = BTreeSet::new();
     for entry in std::fs::read_dir(in_repository("migrations"))? {

@@ -20,7 +20,7 @@ async fn losses(keyraft: &Keyraft, flag: &str) -> Result<Vec<String>> {
     Ok(losses.to_vec())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rollback_check_reports_the_protections_that_have_no_new_key() -> Result<()> {
     let keyraft = fresh_keyraft().await?;
     let marker = json!({"id": "gone", "username": "gone", "removedAt": 1}).to_string();

@@ -47,7 +47,7 @@ async fn break_browser_flow(keyraft: &Keyraft) -> Result<()> {
     keyraft.admin(Method::PUT, &path, Some(cookie)).await.map(drop)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sign_in_link_passes_a_broken_flow_once_and_is_recorded() -> Result<()> {
     let keyraft = own_server().await?;
     let doctor = || anyhow::Ok(run(&keyraft, &["doctor", "--dev"])?.1);
@@ -84,7 +84,7 @@ async fn sign_in_link_passes_a_broken_flow_once_and_is_recorded() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sign_in_link_is_bound_to_its_realm_and_expires() -> Result<()> {
     let keyraft = own_server().await?;
     keyraft.realm("other", json!({})).await?;

@@ -29,7 +29,7 @@ async fn try_out(keyraft: &Keyraft, mailbox: &Mailbox, more: Value) -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn smtp_uses_tls_when_the_realm_requires_it() -> Result<()> {
     let certificate = Certificate::new()?;
     let keyraft = trusting(&certificate).await?;
@@ -55,7 +55,7 @@ async fn smtp_uses_tls_when_the_realm_requires_it() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn untrusted_smtp_server_gets_neither_message_nor_password() -> Result<()> {
     let known = Certificate::new()?;
     let unknown = Certificate::new()?;

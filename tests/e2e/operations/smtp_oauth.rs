@@ -67,7 +67,7 @@ impl Issuer {
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn smtp_token_is_cached_until_it_expires_and_replaced_once_if_refused() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;

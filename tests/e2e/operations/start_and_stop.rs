@@ -115,7 +115,7 @@ pub(crate) fn ended(command: &mut Command) -> Result<(Option<i32>, String)> {
     Ok((status.code(), String::from_utf8_lossy(&stdout).into_owned() + &*String::from_utf8_lossy(&stderr)))
 }
 
-#[test]
+#[crate::ci_test]
 fn start_without_settings_is_refused_with_every_reason_and_remedy() -> Result<()> {
     let folder = Folder::new()?;
 
@@ -129,7 +129,7 @@ fn start_without_settings_is_refused_with_every_reason_and_remedy() -> Result<()
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn a_misspelled_setting_names_the_nearest_one() -> Result<()> {
     let (code, said) = ended(binary().args(["config", "check", "--dev"]).env("KEYRAFT_HTP_PORT", "1"))?;
 
@@ -138,7 +138,7 @@ fn a_misspelled_setting_names_the_nearest_one() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn the_configuration_is_shown_without_its_secrets() -> Result<()> {
     let (code, said) = ended(binary().args(["config", "show"]).env("KEYRAFT_MASTER_KEY", KEY))?;
 
@@ -150,7 +150,7 @@ fn the_configuration_is_shown_without_its_secrets() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_first_start_prints_a_password_that_works_and_the_second_prints_none() -> Result<()> {
     let folder = Folder::new()?;
     let first = Server::start(&folder, &[]).await?;
@@ -174,7 +174,7 @@ async fn the_first_start_prints_a_password_that_works_and_the_second_prints_none
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn health_and_metrics_are_on_their_own_port_alone() -> Result<()> {
     let folder = Folder::new()?;
     let server = Server::start(&folder, &[]).await?;
@@ -187,7 +187,7 @@ async fn health_and_metrics_are_on_their_own_port_alone() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn health_and_metrics_can_each_be_switched_off() -> Result<()> {
     for (setting, off, on) in [
         ("KC_HEALTH_ENABLED", ["/health", "/health/ready"], "/metrics"),
@@ -204,7 +204,7 @@ async fn health_and_metrics_can_each_be_switched_off() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn bare_hostname_keeps_the_request_port_in_development() -> Result<()> {
     let folder = Folder::new()?;
     let server =
@@ -225,7 +225,7 @@ async fn bare_hostname_keeps_the_request_port_in_development() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn everything_moves_below_the_relative_path() -> Result<()> {
     let folder = Folder::new()?;
     let server = Server::start(&folder, &[("KC_HTTP_RELATIVE_PATH", "/auth")]).await?;
@@ -241,7 +241,7 @@ async fn everything_moves_below_the_relative_path() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_production_start_with_safe_settings_serves_under_its_own_name_alone() -> Result<()> {
     let folder = Folder::new()?;
     let port = free_port()?;
@@ -278,7 +278,7 @@ fn signal(process: &std::process::Child, name: &str) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn graceful_shutdown_finishes_requests_in_flight() -> Result<()> {
     let folder = Folder::new()?;
     let port = free_port()?;
@@ -319,7 +319,7 @@ async fn graceful_shutdown_finishes_requests_in_flight() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn https_is_served_with_the_given_certificate() -> Result<()> {
     let folder = Folder::new()?;
     let made = rcgen::generate_simple_self_signed(["localhost".to_owned()])?;

@@ -28,7 +28,7 @@ async fn status(keyraft: &Keyraft, url: &str) -> Result<u16> {
     Ok(keyraft.http().get(url).send().await?.status().as_u16())
 }
 
-#[test]
+#[crate::ci_test]
 fn keycloaks_other_commands_take_its_options() -> Result<()> {
     let folder = Folder::new()?;
     std::fs::write(folder.path().join("shop.json"), r#"{"realm": "shop"}"#)?;
@@ -56,7 +56,7 @@ fn keycloaks_other_commands_take_its_options() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn disabled_features_are_not_served() -> Result<()> {
     let line =
         ["start-dev", "--features-disabled=impersonation,device-flow,ciba", "--feature-account-api=disabled"];

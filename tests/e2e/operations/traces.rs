@@ -196,13 +196,13 @@ async fn traces_are_exported_by_grpc() -> Result<()> {
     exports_at_shutdown(&[("KC_TRACING_COMPRESSION", "gzip")], path).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn traces_are_exported_by_http() -> Result<()> {
     let settings = [("KC_TRACING_PROTOCOL", "http/protobuf"), ("KEYRAFT_LOG_FORMAT", "json")];
     exports_at_shutdown(&settings, "/v1/traces").await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn traces_follow_the_callers_sampling_flag_with_a_parent_based_sampler() -> Result<()> {
     let collector = Recorder::start().await?;
     let settings =
@@ -220,7 +220,7 @@ async fn traces_follow_the_callers_sampling_flag_with_a_parent_based_sampler() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn traces_for_a_collector_that_hangs_delay_neither_requests_nor_shutdown() -> Result<()> {
     let collector = TcpListener::bind("127.0.0.1:0").await?;
     let queue = [("OTEL_BSP_MAX_QUEUE_SIZE", "4"), ("OTEL_BSP_MAX_EXPORT_BATCH_SIZE", "1")];

@@ -105,7 +105,7 @@ fn everywhere(secret: &str) -> Value {
     })
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn vault_client_secret_follows_its_file_and_stays_in_its_realm() -> Result<()> {
     let (folder, keyraft) = Folder::serve(SECRET).await?;
     let shop = keyraft.realm("shop", json!({})).await?;
@@ -122,7 +122,7 @@ async fn vault_client_secret_follows_its_file_and_stays_in_its_realm() -> Result
     takes_effect(async || Ok(status(&shop, "next").await? == 200)).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn vault_entry_of_keytool_becomes_a_client_secret_in_the_console() -> Result<()> {
     let file = format!("--vault-file={}", keyraft_harness::folder().join("fixtures/vault.p12").display());
     let keyraft = in_process(&["--vault=keystore", &file, "--vault-pass=vault-password"]).await?;
@@ -138,7 +138,7 @@ async fn vault_entry_of_keytool_becomes_a_client_secret_in_the_console() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn vault_entry_and_never_its_expression_signs_assertions_and_request_objects() -> Result<()> {
     let (_folder, keyraft) = Folder::serve(SECRET).await?;
     let realm = keyraft.realm("shop", json!({})).await?;
@@ -166,7 +166,7 @@ async fn vault_entry_and_never_its_expression_signs_assertions_and_request_objec
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn vault_expression_is_shown_and_exported_and_its_entry_never() -> Result<()> {
     let (_folder, keyraft) = Folder::serve(SECRET).await?;
     let realm = keyraft.realm("shop", everywhere(NAMED)).await?;
@@ -195,7 +195,7 @@ async fn vault_expression_is_shown_and_exported_and_its_entry_never() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn vault_entries_that_are_missing_are_in_the_import_report() -> Result<()> {
     let folder = Folder(Child::folder("vault")?);
     let work = Folder(Child::folder("import")?);
@@ -217,7 +217,7 @@ async fn vault_entries_that_are_missing_are_in_the_import_report() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn vault_entry_goes_to_the_mail_server_and_the_identity_provider() -> Result<()> {
     let (_folder, keyraft) = Folder::serve(CLIENT_SECRET).await?;
     let realm = keyraft.realm("shop", json!({})).await?;
@@ -265,7 +265,7 @@ async fn vault_bind_credential_reaches_the_directory_and_follows_its_file() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn vault_entry_signs_webhooks_and_without_it_nothing_is_sent() -> Result<()> {
     let Some(receiver) = WebhookReceiver::start().await? else { return Ok(()) };
     let secret = format!("whsec_{}", "abcd".repeat(8));
@@ -285,7 +285,7 @@ async fn vault_entry_signs_webhooks_and_without_it_nothing_is_sent() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn vault_is_closed_to_registrants() -> Result<()> {
     let (_folder, keyraft) = Folder::serve(SECRET).await?;
     let realm = keyraft.realm("shop", json!({})).await?;
@@ -305,7 +305,7 @@ async fn vault_is_closed_to_registrants() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn vault_entries_cannot_be_taken_through_a_provider_or_a_rename() -> Result<()> {
     let (_folder, keyraft) = Folder::serve(SECRET).await?;
     let realm = keyraft.realm("bank", json!({})).await?;

@@ -85,7 +85,7 @@ fn member(name: &str, kind: &str) -> (String, String) {
     (name.to_owned(), kind.to_owned())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invited_user_confirms_and_becomes_a_member() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -123,7 +123,7 @@ async fn invited_user_confirms_and_becomes_a_member() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invitation_allows_registration_when_it_is_disabled() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -158,7 +158,7 @@ async fn invitation_allows_registration_when_it_is_disabled() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invitation_creates_only_one_account() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -184,7 +184,7 @@ async fn invitation_creates_only_one_account() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn revoked_replaced_or_expired_invitation_is_rejected() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -232,7 +232,7 @@ async fn revoked_replaced_or_expired_invitation_is_rejected() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invitation_is_bound_to_its_organization_email_and_realm() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -289,7 +289,7 @@ fn swapped(claims: &str, from: &str, to: &str) -> Result<String> {
     Ok(URL_SAFE_NO_PAD.encode(text.replace(from, to)))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn organization_manager_sets_only_a_redirect_url_that_the_account_client_allows() -> Result<()> {
     let keyraft = keyraft().await?;
     let manager = json!({

@@ -259,7 +259,7 @@ async fn log_in(agent: &mut Agent, url: &str, name: &str) -> Result<Answer> {
     submit(agent, &page, &[("password", SECRET)]).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn self_service_is_off_until_the_realm_switches_each_part_on() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({ "attributes": {} })).await?;
@@ -298,7 +298,7 @@ async fn self_service_is_off_until_the_realm_switches_each_part_on() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn self_service_needs_the_role_an_enabled_organization_and_the_users_own_session() -> Result<()> {
     let site = Site::start(&["--features=token-exchange,admin-fine-grained-authz:v1"]).await?;
     let realm = site.realm(json!({})).await?;

@@ -116,7 +116,7 @@ async fn refusals(realm: &Realm<'_>, kind: &str, count: usize) -> Result<Vec<Val
 }
 
 /// The scenarios share one server, because it needs settings of its own.
-#[tokio::test]
+#[crate::ci_test]
 async fn abuse_limits_apply_per_forwarded_ip_address() -> Result<()> {
     let proxy = [("KC_PROXY_HEADERS", "xforwarded"), ("KC_PROXY_TRUSTED_ADDRESSES", "127.0.0.0/8,::1")];
     let server = Counted::start_with(&proxy).await?;
@@ -261,7 +261,7 @@ async fn check_address_grouping(caller: Caller<'_>) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn abuse_limit_holds_for_parallel_guesses_and_recovers_after_its_window() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     if keyraft.skip_unless_own() {
@@ -320,7 +320,7 @@ async fn attributes(keyraft: &Keyraft, realm: &Realm<'_>) -> Result<Value> {
     Ok(keyraft.read(&realm.path("")).await?["attributes"].clone())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn abuse_limit_settings_are_validated_and_defaults_are_not_shown() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -350,7 +350,7 @@ async fn abuse_limit_settings_are_validated_and_defaults_are_not_shown() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn wrong_client_secrets_are_limited_without_locking_the_client_out() -> Result<()> {
     let keyraft =
         crate::in_process(&["--proxy-headers=xforwarded", "--proxy-trusted-addresses=127.0.0.0/8"]).await?;

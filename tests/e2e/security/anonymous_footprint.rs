@@ -133,12 +133,12 @@ async fn leave_no_trace(times: usize) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn three_thousand_login_page_views_leave_no_state() -> Result<()> {
     leave_no_trace(3_000).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn hundred_thousand_login_page_views_leave_no_state() -> Result<()> {
     if std::env::var_os("KEYRAFT_LONG").is_none() {
         skip("KEYRAFT_LONG is not set");
@@ -147,7 +147,7 @@ async fn hundred_thousand_login_page_views_leave_no_state() -> Result<()> {
     leave_no_trace(100_000).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn guesses_at_unknown_usernames_leave_nothing_on_disk() -> Result<()> {
     let server = Counted::start().await?;
     let keyraft = &server.keyraft;
@@ -173,7 +173,7 @@ async fn guesses_at_unknown_usernames_leave_nothing_on_disk() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn new_server_uses_little_anonymous_memory() -> Result<()> {
     if skip_without_proc() {
         return Ok(());
@@ -211,7 +211,7 @@ async fn assert_flat_memory(keyraft: &Keyraft, visit: impl AsyncFn(usize) -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_compression_leaves_no_memory_behind() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("deflate", json!({})).await?;
@@ -230,7 +230,7 @@ async fn saml_compression_leaves_no_memory_behind() -> Result<()> {
     .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unknown_locales_fill_no_cache() -> Result<()> {
     let server = Counted::start().await?;
     let settings = json!({ "internationalizationEnabled": true, "supportedLocales": ["en", "de"] });

@@ -58,7 +58,7 @@ fn without_noise(text: &str) -> String {
 
 const PROTECTED: &str = r#"{"bruteForceProtected":true,"failureFactor":3,"waitIncrementSeconds":600,"quickLoginCheckMilliSeconds":0}"#;
 
-#[tokio::test]
+#[crate::ci_test]
 async fn login_page_is_identical_for_all_failures() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("same", serde_json::from_str(PROTECTED)?).await?;
@@ -90,7 +90,7 @@ async fn direct_grant_error_is_identical_for_all_failures() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn two_login_pages_differ_only_in_random_values() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("noise", json!({})).await?;

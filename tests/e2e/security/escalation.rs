@@ -310,7 +310,7 @@ fn id(entity: &Value) -> &str {
     entity["id"].as_str().unwrap_or_default()
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn callers_cannot_grant_permissions_that_they_lack() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -337,7 +337,7 @@ async fn callers_cannot_grant_permissions_that_they_lack() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn extra_fields_in_an_update_grant_no_permissions() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let scene = Scene::set(&keyraft).await?;
@@ -356,7 +356,7 @@ async fn extra_fields_in_an_update_grant_no_permissions() -> Result<()> {
 }
 
 /// Shows why `manage-realm` is only for fully trusted users. Keycloak behaves the same.
-#[tokio::test]
+#[crate::ci_test]
 async fn manage_realm_controls_how_users_authenticate() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let scene = Scene::set(&keyraft).await?;
@@ -395,7 +395,7 @@ async fn callers_can_grant_held_and_unprivileged_roles() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn service_account_secret_is_hidden_from_less_privileged_callers() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     if keyraft.skip_unless_own() {

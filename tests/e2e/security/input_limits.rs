@@ -44,7 +44,7 @@ async fn a_form_of_more_than_64_kib_or_100_fields_is_413_everywhere() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_query_of_more_than_100_fields_is_refused() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("query", json!({})).await?;
@@ -56,7 +56,7 @@ async fn a_query_of_more_than_100_fields_is_refused() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_over_1_kib_is_treated_as_wrong() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("passwords", json!({})).await?;
@@ -89,7 +89,7 @@ async fn password_over_1_kib_is_treated_as_wrong() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn long_names_and_parameters_cause_no_server_error() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("long", json!({})).await?;
@@ -129,7 +129,7 @@ async fn long_names_and_parameters_cause_no_server_error() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn headers_that_are_too_large_end_the_request_and_not_the_server() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = format!("{}/realms/master", keyraft.url());
@@ -144,7 +144,7 @@ async fn headers_that_are_too_large_end_the_request_and_not_the_server() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn malformed_authorization_header_is_rejected_at_every_endpoint() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("malformed", json!({})).await?;
@@ -181,7 +181,7 @@ async fn admin_text(keyraft: &keyraft_harness::Keyraft, path: &str, body: String
     Ok(request.header("content-type", "application/json").body(body).send().await?.status().as_u16())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn admin_json_has_depth_and_size_limits() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("depth", json!({})).await?;
@@ -204,7 +204,7 @@ async fn admin_json_has_depth_and_size_limits() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invalid_admin_json_is_a_client_error() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("json", json!({})).await?;
@@ -231,7 +231,7 @@ async fn invalid_admin_json_is_a_client_error() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_input_cannot_inject_log_lines() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("log", json!({})).await?;
@@ -260,7 +260,7 @@ async fn user_input_cannot_inject_log_lines() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn submitted_secrets_are_not_logged() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("secrets", json!({})).await?;
@@ -285,7 +285,7 @@ async fn submitted_secrets_are_not_logged() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn non_normalized_path_is_rejected() -> Result<()> {
     let keyraft = keyraft().await?;
     let host = keyraft.url().strip_prefix("http://").context("http")?;
@@ -319,7 +319,7 @@ async fn raw(host: &str, path: &str) -> Result<u16> {
     Ok(status.parse()?)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn many_multivalued_fields_cause_no_server_error() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("scopes", json!({})).await?;
@@ -334,7 +334,7 @@ async fn many_multivalued_fields_cause_no_server_error() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn request_too_large_for_the_login_form_is_rejected_up_front() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("large", json!({})).await?;
@@ -350,7 +350,7 @@ async fn request_too_large_for_the_login_form_is_rejected_up_front() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_longest_state_and_nonce_come_back_together() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("large", json!({})).await?;

@@ -58,7 +58,7 @@ fn padded_import(username: &str, size: usize) -> Value {
     json!({"users": [{"username": username}], "displayName": "x".repeat(size)})
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn large_body_of_a_caller_without_the_permission_is_never_read() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with_resource_server(&keyraft).await?;
@@ -84,7 +84,7 @@ async fn large_body_of_a_caller_without_the_permission_is_never_read() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn large_bodies_that_do_not_fit_together_take_turns() -> Result<()> {
     let keyraft = in_process(&["--http-body-memory-mib=64"]).await?;
     let realm = keyraft.realm("turns", json!({})).await?;
@@ -97,7 +97,7 @@ async fn large_bodies_that_do_not_fit_together_take_turns() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn large_body_that_stalls_gives_way_and_delays_no_login() -> Result<()> {
     let keyraft = in_process(&["--http-body-memory-mib=64", "--http-body-timeout=10m"]).await?;
     let realm = keyraft.realm("stalled", json!({})).await?;
@@ -113,7 +113,7 @@ async fn large_body_that_stalls_gives_way_and_delays_no_login() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn import_that_would_repeat_a_long_name_or_list_for_many_entities_is_refused() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("repeats", json!({})).await?;
@@ -156,7 +156,7 @@ async fn import_is_weighed_by_its_entities_and_not_by_its_size() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn largest_user_job_fits_the_budget_of_a_node_with_512_mib() -> Result<()> {
     let keyraft = in_process(&["--http-body-memory-mib=256"]).await?;
     let realm = keyraft.realm("rows", json!({})).await?;

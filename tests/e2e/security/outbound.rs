@@ -86,7 +86,7 @@ async fn fetched(shop: &Shop<'_>, mock: &Mock) -> Result<Vec<String>> {
     Ok(mock.take())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn outbound_guard_keeps_registered_clients_out_of_unlisted_networks() -> Result<()> {
     let settings = [("KEYRAFT_OUTBOUND_ALLOWED_NETWORKS", "127.0.0.2")];
     let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &settings).await?;

@@ -79,7 +79,7 @@ async fn import_list(realm: &Realm<'_>, file: &str, options: &[&str]) -> Result<
     run(realm, &[&["import-users", "--realm", realm.name()][..], options].concat(), "users.csv", file).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_list_imports_hashes_and_counts_what_sets_no_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("list", json!({})).await?;
@@ -117,7 +117,7 @@ async fn user_list_imports_hashes_and_counts_what_sets_no_password() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn stored_placeholder_password_is_refused_and_its_list_finds_and_corrects_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let mut users = [user("ann", OF_MASK), user("bob", OF_BCRYPT), user("cyd", DJANGO), user("dan", DJANGO)];
@@ -175,7 +175,7 @@ async fn admin_api_takes_no_placeholder_or_hash_text_as_a_password() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn realm_file_partial_import_and_apply_follow_one_rule() -> Result<()> {
     let keyraft = keyraft().await?;
     let file = |way: &str| {
@@ -201,7 +201,7 @@ async fn realm_file_partial_import_and_apply_follow_one_rule() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn placeholder_gives_a_new_client_a_random_secret_and_keeps_a_stored_one() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("clients", json!({})).await?;
@@ -227,7 +227,7 @@ async fn placeholder_gives_a_new_client_a_random_secret_and_keeps_a_stored_one()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn placeholder_is_not_stored_as_the_secret_for_another_server() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("outgoing", json!({})).await?;
@@ -267,7 +267,7 @@ async fn placeholder_is_not_stored_as_the_secret_for_another_server() -> Result<
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn import_keeps_a_masked_second_factor_with_a_random_secret() -> Result<()> {
     let site = Site::new()?;
 
@@ -280,7 +280,7 @@ fn import_keeps_a_masked_second_factor_with_a_random_secret() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn texts_that_tools_print_for_a_value_are_no_passwords_in_a_list() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("tools", json!({})).await?;
@@ -295,7 +295,7 @@ async fn texts_that_tools_print_for_a_value_are_no_passwords_in_a_list() -> Resu
 }
 
 /// A development server stores the mask, as release 0.2.0 did in production too.
-#[tokio::test]
+#[crate::ci_test]
 async fn stored_mask_is_refused_in_production_and_reported() -> Result<()> {
     let site = Site::new()?;
     let clients = json!([{"clientId": "till", "secret": MASK}]);
@@ -330,7 +330,7 @@ async fn stored_mask_is_refused_in_production_and_reported() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unrendered_secret_is_imported_only_literally_and_doctor_finds_it() -> Result<()> {
     let site = Site::new()?;
     let clients = json!([{"clientId": "batch", "secret": "{{ .Values.batch }}"}, {"clientId": "web", "secret": "4fT0v9zLk2QmXw7R"}]);

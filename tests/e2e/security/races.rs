@@ -22,7 +22,7 @@ async fn password_grant(shop: &Shop<'_>, password: &str) -> Result<Reply> {
     shop.token(&[("grant_type", "password"), ("username", "alice"), ("password", password)]).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn only_five_of_two_hundred_concurrent_guesses_are_checked() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("guesses", limit_of_five()).await?;
@@ -42,7 +42,7 @@ async fn only_five_of_two_hundred_concurrent_guesses_are_checked() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn right_guess_after_the_limit_is_rejected() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("behind", limit_of_five()).await?;
@@ -59,7 +59,7 @@ async fn right_guess_after_the_limit_is_rejected() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn fifty_concurrent_right_passwords_all_succeed() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("right", limit_of_five()).await?;
@@ -93,7 +93,7 @@ async fn a_code_is_redeemed_once_by_sixty_four_at_once() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_refresh_token_is_used_once_by_fifty_at_once() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({ "revokeRefreshToken": true, "refreshTokenMaxReuse": 0 });
@@ -121,7 +121,7 @@ async fn before_the_code(shop: &Shop<'_>, person: &keyraft_harness::Person) -> R
     Ok((agent, form))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn otp_is_accepted_once_among_twenty_concurrent_browsers() -> Result<()> {
     let keyraft = keyraft().await?;
     // The OTP is consumed with the session, with the login attempt, or on its own.
@@ -155,7 +155,7 @@ async fn otp_is_accepted_once_among_twenty_concurrent_browsers() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn concurrent_submissions_of_one_form_cause_no_server_error() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("forms", json!({})).await?;
@@ -176,7 +176,7 @@ async fn concurrent_submissions_of_one_form_cause_no_server_error() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn single_sign_on_that_races_a_logout_starts_no_session() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("outrun", json!({})).await?;

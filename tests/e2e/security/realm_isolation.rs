@@ -356,7 +356,7 @@ async fn all_of(realm: &Realm<'_>, things: &Entities) -> Result<Vec<Value>> {
     Ok(seen)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn ids_of_another_realm_look_like_nonexistent_ids_on_every_route() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;

@@ -265,7 +265,7 @@ async fn two_realms<'a>(forge: &Forge, keyraft: &'a Keyraft) -> Result<(Realm<'a
     Ok((forge.realm(keyraft, "home").await?, forge.realm(keyraft, "abroad").await?))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn each_token_kind_is_accepted_only_at_its_own_endpoints() -> Result<()> {
     let keyraft = keyraft().await?;
     let forge = Forge::new()?;
@@ -290,7 +290,7 @@ async fn each_token_kind_is_accepted_only_at_its_own_endpoints() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn tokens_are_rejected_by_another_realm_with_the_same_keys() -> Result<()> {
     let keyraft = keyraft().await?;
     let forge = Forge::new()?;
@@ -313,7 +313,7 @@ async fn tokens_are_rejected_by_another_realm_with_the_same_keys() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_wrong_kind_revokes_nothing() -> Result<()> {
     let keyraft = keyraft().await?;
     let forge = Forge::new()?;
@@ -349,7 +349,7 @@ const SIGNED: [(&str, &str); 14] = [
     ("refresh", "refresh logout"),
 ];
 
-#[tokio::test]
+#[crate::ci_test]
 async fn forged_signatures_are_rejected_at_every_endpoint() -> Result<()> {
     let keyraft = keyraft().await?;
     let forge = Forge::new()?;
@@ -393,7 +393,7 @@ fn changed(forge: &Forge, token: &str, changes: &Value) -> Result<String> {
     })
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invalid_claims_are_rejected_despite_a_valid_signature() -> Result<()> {
     let keyraft = keyraft().await?;
     let forge = Forge::new()?;
@@ -465,7 +465,7 @@ async fn changed_token_type_is_detected_by_key_or_header() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn token_session_must_belong_to_its_subject() -> Result<()> {
     let keyraft = keyraft().await?;
     let forge = Forge::new()?;
@@ -482,7 +482,7 @@ async fn token_session_must_belong_to_its_subject() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_assertion_is_single_use_and_bound_to_client_and_realm() -> Result<()> {
     let keyraft = keyraft().await?;
     let forge = Forge::new()?;

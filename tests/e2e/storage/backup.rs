@@ -91,7 +91,7 @@ async fn backup_of_a_running_server_restores_users_sessions_and_logouts() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn restore_refuses_a_damaged_file_a_wrong_key_and_a_used_database_without_a_change() -> Result<()> {
     let folder = Folder::new()?;
     let [file, bad, data] = ["good", "bad", "data"].map(|name| folder.path().join(name));
@@ -128,7 +128,7 @@ async fn restore_refuses_a_damaged_file_a_wrong_key_and_a_used_database_without_
     assert_ends(onto_itself.arg(data.join("keyraft.db")), 1, "is the database itself")
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn restore_reports_and_skips_rows_whose_parent_is_missing() -> Result<()> {
     let Some(database) = Database::on_postgres()? else {
         skip("it needs PostgreSQL: KEYRAFT_TEST_PG_URL");
@@ -153,7 +153,7 @@ async fn restore_reports_and_skips_rows_whose_parent_is_missing() -> Result<()> 
     restored.realm("shop", json!({})).await.map(drop)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn export_from_cockroachdb_is_a_historical_read_of_no_short_lived_table() -> Result<()> {
     let Some(database) = Database::on_postgres()? else {
         skip("it needs PostgreSQL: KEYRAFT_TEST_PG_URL");

@@ -22,7 +22,7 @@ async fn open() -> Result<Option<(Database, Keyraft)>> {
     Ok(Some((database, keyraft)))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_applications_are_listed_without_reading_other_clients() -> Result<()> {
     let Some((database, keyraft)) = open().await? else { return Ok(()) };
     let realm = keyraft.realm("many", json!({})).await?;
@@ -49,7 +49,7 @@ async fn expect_rows(database: &Database, query: &str, rows: &[&str]) -> Result<
         .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn background_job_continues_after_a_failing_realm() -> Result<()> {
     let Some((database, _keyraft)) = open().await? else { return Ok(()) };
 
@@ -61,7 +61,7 @@ async fn background_job_continues_after_a_failing_realm() -> Result<()> {
     expect_rows(&database, "SELECT id FROM doomed_realm", &["first"]).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_event_that_cannot_be_stored_is_dropped_alone() -> Result<()> {
     let Some((database, keyraft)) = open().await? else { return Ok(()) };
     let realm = keyraft.realm("kept", json!({ "eventsEnabled": true })).await?;

@@ -26,7 +26,7 @@ async fn mortal() -> Result<Option<Keyraft>> {
     Ok(Some(keyraft))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn session_survives_a_crash() -> Result<()> {
     let Some(keyraft) = mortal().await? else { return Ok(()) };
     let realm = keyraft.realm("stay", json!({})).await?;
@@ -44,7 +44,7 @@ async fn session_survives_a_crash() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn spent_single_use_values_stay_spent_after_a_crash() -> Result<()> {
     let Some(keyraft) = mortal().await? else { return Ok(()) };
     let settings = json!({ "revokeRefreshToken": true, "refreshTokenMaxReuse": 0 });
@@ -68,7 +68,7 @@ async fn spent_single_use_values_stay_spent_after_a_crash() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn ended_sessions_stay_ended_after_a_crash() -> Result<()> {
     let Some(keyraft) = mortal().await? else { return Ok(()) };
     let realm = keyraft.realm("ended", json!({})).await?;
@@ -88,7 +88,7 @@ async fn ended_sessions_stay_ended_after_a_crash() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn failures_stay_counted_over_a_crash() -> Result<()> {
     let Some(keyraft) = mortal().await? else { return Ok(()) };
     let settings = json!({
@@ -130,7 +130,7 @@ async fn acknowledged_admin_write_survives_a_crash() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn pending_back_channel_logout_is_delivered_after_a_crash() -> Result<()> {
     let Some(keyraft) = mortal().await? else { return Ok(()) };
     let realm = keyraft.realm("notice", json!({})).await?;

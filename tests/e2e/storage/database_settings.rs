@@ -24,7 +24,7 @@ fn check(verb: &str, settings: &[(&str, &str)], failure: Option<&str>) -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_named_database_ca_is_the_only_one_trusted() -> Result<()> {
     let Some(server) = Postgres::start().await? else { return Ok(()) };
     let [ca, der, other] = ["ca.pem", "ca.der", "other-ca.pem"].map(|name| server.file(name));
@@ -59,7 +59,7 @@ async fn a_named_database_ca_is_the_only_one_trusted() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn database_credentials_may_be_any_text_or_a_client_certificate() -> Result<()> {
     let Some(server) = Postgres::start().await? else { return Ok(()) };
     let location = format!("127.0.0.1:{}/postgres", server.port);
@@ -104,7 +104,7 @@ async fn database_credentials_may_be_any_text_or_a_client_certificate() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn database_certificates_come_from_keystores_and_encrypted_keys() -> Result<()> {
     let Some(openssl) = find_program("openssl") else {
         skip("openssl is not installed");
@@ -147,7 +147,7 @@ async fn database_certificates_come_from_keystores_and_encrypted_keys() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn database_parts_name_ipv6_hosts_sockets_and_schemas_in_any_case() -> Result<()> {
     let Some(server) = Postgres::start().await? else { return Ok(()) };
     let port = server.port.to_string();
@@ -179,7 +179,7 @@ async fn database_parts_name_ipv6_hosts_sockets_and_schemas_in_any_case() -> Res
     check("plan", &[("KC_DB_URL", &format!("postgres://app:hunter2@[::1]:{port}/postgres"))], None)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn migration_logs_its_wait_for_the_lease_and_its_steps() -> Result<()> {
     let Some(server) = Postgres::start().await? else { return Ok(()) };
     let folder = Folder::new()?;

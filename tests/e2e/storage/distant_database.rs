@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::support::shop::Shop;
 
-#[tokio::test]
+#[crate::ci_test]
 async fn everything_works_at_150_ms_to_the_database_without_a_disk_cache() -> Result<()> {
     let Some(database) = Database::on_postgres()? else {
         skip("KEYRAFT_TEST_PG_URL is not set");

@@ -23,17 +23,17 @@ use serde_json::json;
 
 use self::fixture::{Disk, Fixture, Route};
 
-#[tokio::test]
+#[crate::ci_test]
 async fn stored_formats_open_with_their_database_and_disk() -> Result<()> {
     open_every_format(Disk::Kept).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn stored_formats_open_from_the_database_alone_after_the_disk_is_lost() -> Result<()> {
     open_every_format(Disk::Lost).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn backups_of_the_oldest_and_the_released_format_and_a_recorded_one_are_restored() -> Result<()> {
     let fixtures = keyraft_harness::folder().join("fixtures");
     let recorded = fixtures.join("backups/1.backup");

@@ -102,7 +102,7 @@ async fn ask(
     join_all(asked).await.into_iter().collect()
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn hanging_database_returns_503_in_time_without_leaks_and_recovers() -> Result<()> {
     if skip_without_proc() {
         return Ok(());
@@ -156,7 +156,7 @@ async fn hanging_database_returns_503_in_time_without_leaks_and_recovers() -> Re
         .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn write_with_a_lost_commit_response_is_applied_once() -> Result<()> {
     let Some(fixture) = Fixture::open().await? else { return Ok(()) };
     let realm = fixture.keyraft.realm("commits", json!({})).await?;
@@ -183,7 +183,7 @@ async fn write_with_a_lost_commit_response_is_applied_once() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_first_start_waits_for_a_database_that_comes_later() -> Result<()> {
     let Some(database) = Database::on_postgres()? else {
         skip("KEYRAFT_TEST_PG_URL is not set");
@@ -206,7 +206,7 @@ async fn a_first_start_waits_for_a_database_that_comes_later() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn code_remains_valid_after_a_503() -> Result<()> {
     let Some(fixture) = Fixture::open().await? else { return Ok(()) };
     let realm = fixture.keyraft.realm("later", json!({})).await?;
@@ -239,7 +239,7 @@ async fn code_remains_valid_after_a_503() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn consent_is_honoured_during_a_database_outage() -> Result<()> {
     let Some(fixture) = Fixture::open().await? else { return Ok(()) };
     let realm = fixture.keyraft.realm("allowed", json!({})).await?;
@@ -259,7 +259,7 @@ async fn consent_is_honoured_during_a_database_outage() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn local_and_brokered_sessions_end_during_a_database_outage() -> Result<()> {
     let Some(fixture) = Fixture::open().await? else { return Ok(()) };
     let realm = fixture.keyraft.realm("leaving", json!({})).await?;
@@ -283,7 +283,7 @@ async fn local_and_brokered_sessions_end_during_a_database_outage() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn disabled_email_login_is_not_served_from_cache_during_an_outage() -> Result<()> {
     let Some(fixture) = Fixture::open().await? else { return Ok(()) };
     let realm = fixture.keyraft.realm("named", json!({})).await?;
@@ -304,7 +304,7 @@ async fn disabled_email_login_is_not_served_from_cache_during_an_outage() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn cockroach_outages_lose_no_event_and_do_not_stop_a_restart() -> Result<()> {
     let Some(fixture) = Fixture::open().await? else { return Ok(()) };
     let realm = fixture.keyraft.realm("ranges", json!({ "eventsEnabled": true })).await?;

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::support::shop::Shop;
 
-#[tokio::test]
+#[crate::ci_test]
 async fn concurrent_searches_get_their_own_results_through_pgbouncer() -> Result<()> {
     for mode in ["transaction", "session"] {
         let Some(database) = Database::on_postgres()?.filter(|_| PgBouncer::program().is_some()) else {

@@ -64,7 +64,7 @@ impl Counted {
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn each_step_is_one_command_and_a_protected_login_two() -> Result<()> {
     let server = Counted::start().await?;
     for (name, is_protected, login) in [("plain", false, 1), ("protected", true, 2)] {
@@ -98,7 +98,7 @@ async fn each_step_is_one_command_and_a_protected_login_two() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sign_in_command_clears_earlier_failures() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("slip", json!({ "bruteForceProtected": true })).await?;
@@ -142,7 +142,7 @@ async fn a_right_password_that_starts_no_session_leaves_no_attempt_in_flight() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unauthenticated_requests_write_no_command() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("strange", json!({ "bruteForceProtected": true })).await?;
@@ -161,7 +161,7 @@ async fn unauthenticated_requests_write_no_command() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn totp_needs_no_extra_command() -> Result<()> {
     let server = Counted::start().await?;
     for (name, is_protected, login) in [("plain", false, 1), ("protected", true, 2)] {
@@ -193,7 +193,7 @@ async fn totp_needs_no_extra_command() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn hotp_needs_no_extra_command_and_stays_spent() -> Result<()> {
     let server = Counted::start().await?;
     for (name, is_protected, login) in [("plain", false, 1), ("protected", true, 2)] {

@@ -98,7 +98,7 @@ fn back_up(data: &Path) -> Result<Folder> {
     Ok(backup)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn restore_accepts_the_newest_refresh_token_and_no_replay() -> Result<()> {
     let data = Folder::new()?;
     let keyraft = in_process_on(data.path(), &[]).await?;

@@ -162,12 +162,12 @@ async fn server(channel: &CibaChannel, delegates: bool) -> Result<Keyraft> {
     crate::in_process(&[&option, features]).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn every_path_treats_every_rule_as_the_table_says() -> Result<()> {
     check_table(false).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn every_path_of_delegation_treats_every_rule_as_the_table_says() -> Result<()> {
     check_table(true).await
 }
@@ -193,7 +193,7 @@ async fn check_table(delegates: bool) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn realm_login_hook_is_asked_once_by_each_login_and_by_no_other_path() -> Result<()> {
     let channel = CibaChannel::start().await?;
     let keyraft = server(&channel, false).await?;
@@ -236,7 +236,7 @@ fn cells_that_keycloak_misses_stay_checked() {
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn grants_respect_email_verification_sign_out_and_the_providers_organization() -> Result<()> {
     let channel = CibaChannel::start().await?;
     let keyraft = server(&channel, false).await?;

@@ -54,7 +54,7 @@ async fn a_client_gets_no_weaker_tokens_than_it_was_configured_for() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn required_response_encryption_never_falls_back_to_plaintext() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("sealed", json!({})).await?;
@@ -73,7 +73,7 @@ async fn required_response_encryption_never_falls_back_to_plaintext() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policies_require_pkce_and_reject_the_password_grant() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policies", json!({})).await?;
@@ -105,7 +105,7 @@ async fn client_policies_require_pkce_and_reject_the_password_grant() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn pairwise_subjects_differ_between_sectors() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("pairwise", json!({})).await?;

@@ -84,7 +84,7 @@ async fn chains(app: &Shop<'_>, first: Reply) -> Result<Vec<(String, Reply)>> {
     Ok(all)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn no_chain_of_derivations_gains_an_audience_a_scope_or_time() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("chains", json!({})).await?;
@@ -136,7 +136,7 @@ async fn no_chain_of_derivations_gains_an_audience_a_scope_or_time() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn no_derivation_gains_the_level_of_another_login() -> Result<()> {
     let keyraft = keyraft().await?;
     let flows = [("browserFlow", "A cookie, A { C { R loa1, R up }, C { R loa2, R otp } }")];
@@ -193,7 +193,7 @@ async fn a_refresh_admits_its_audience_again() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_token_for_a_resource_server_has_only_its_roles_at_the_admin_api() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("servers", json!({})).await?;
@@ -230,7 +230,7 @@ async fn a_token_for_a_resource_server_has_only_its_roles_at_the_admin_api() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn no_derivation_regains_the_scope_that_a_refresh_gave_up() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("scopes", json!({})).await?;

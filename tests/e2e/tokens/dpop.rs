@@ -63,7 +63,7 @@ impl<'a> Holder<'a> {
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn dpop_bound_token_requires_its_key() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("holders", json!({})).await?;
@@ -91,7 +91,7 @@ async fn dpop_bound_token_requires_its_key() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn dpop_proof_is_single_use_and_bound_to_time_and_request() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("proofs", json!({})).await?;
@@ -122,7 +122,7 @@ async fn dpop_proof_is_single_use_and_bound_to_time_and_request() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn dpop_refresh_of_a_public_client_requires_the_same_key() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("public", json!({})).await?;
@@ -142,7 +142,7 @@ async fn dpop_refresh_of_a_public_client_requires_the_same_key() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn dpop_proof_on_a_pushed_request_binds_its_code() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("possession", json!({})).await?;
@@ -163,7 +163,7 @@ async fn dpop_proof_on_a_pushed_request_binds_its_code() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn pushed_requests_allow_only_the_clients_web_origins() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("possession", json!({})).await?;
@@ -178,7 +178,7 @@ async fn pushed_requests_allow_only_the_clients_web_origins() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn dpop_client_gets_no_front_channel_tokens() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("possession", json!({})).await?;
@@ -195,7 +195,7 @@ async fn dpop_client_gets_no_front_channel_tokens() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn dpop_bound_refresh_token_requires_its_key_for_logout() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("possession", json!({})).await?;
@@ -217,7 +217,7 @@ async fn dpop_bound_refresh_token_requires_its_key_for_logout() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn dpop_proof_may_have_a_fractional_time() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("possession", json!({})).await?;
@@ -231,7 +231,7 @@ async fn dpop_proof_may_have_a_fractional_time() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_admin_and_account_apis_serve_the_holder_of_a_bound_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("possession", json!({})).await?;

@@ -147,7 +147,7 @@ async fn request_reset(shop: &Shop<'_>, name: &str) -> Result<Answer> {
     submit(&mut agent, &page, &[("username", name)]).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn eligibility_of_a_managed_member_is_shown_but_never_stored() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -188,7 +188,7 @@ async fn eligibility_of_a_managed_member_is_shown_but_never_stored() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn eligibility_of_a_service_account_ends_with_its_user_or_its_client() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -217,7 +217,7 @@ async fn eligibility_of_a_service_account_ends_with_its_user_or_its_client() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn eligibility_of_master_administrators_cannot_be_switched_off() -> Result<()> {
     let keyraft = fresh_keyraft().await?;
     if keyraft.skip_unless_own() {

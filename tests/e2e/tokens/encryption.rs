@@ -51,7 +51,7 @@ async fn missing_encryption_key_consumes_no_refresh_token() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn request_object_encryption_follows_client_settings_and_policies() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("jwe-objects", json!({})).await?;

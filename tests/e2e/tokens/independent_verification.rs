@@ -121,7 +121,7 @@ async fn every_token_kind_verifies_with_an_independent_library() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn refresh_tokens_are_signed_with_the_realms_secret() -> Result<()> {
     let keyraft = keyraft().await?;
     let forge = Forge::new()?;

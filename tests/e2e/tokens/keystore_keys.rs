@@ -64,7 +64,7 @@ async fn published(realm: &Realm<'_>, kid: &str) -> Result<Value> {
     Ok(find(&body, "kid", kid))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn keystore_keys_of_every_algorithm_are_listed_and_sign() -> Result<()> {
     let keyraft = server(&folder().join("fixtures")).await?;
     let realm = keyraft.realm(REALM, json!({})).await?;
@@ -102,7 +102,7 @@ async fn keystore_keys_of_every_algorithm_are_listed_and_sign() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn keystore_settings_that_do_not_fit_the_file_are_refused() -> Result<()> {
     let keyraft = server(&folder().join("fixtures")).await?;
     let realm = keyraft.realm(REALM, json!({})).await?;
@@ -130,7 +130,7 @@ async fn keystore_settings_that_do_not_fit_the_file_are_refused() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn keystore_import_keeps_key_ids_and_reports_what_does_not_sign() -> Result<()> {
     let keyraft = server(&folder().join("fixtures")).await?;
     let providers = [
@@ -164,7 +164,7 @@ async fn keystore_import_keeps_key_ids_and_reports_what_does_not_sign() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn keystore_paths_stay_in_the_realms_folder_and_reveal_no_other_file() -> Result<()> {
     // The layout of a Kubernetes Secret whose items have the paths `shop/keys.p12` and `bank/keys.p12`.
     let root = Child::folder("keystores")?;
@@ -199,7 +199,7 @@ async fn keystore_paths_stay_in_the_realms_folder_and_reveal_no_other_file() -> 
     Ok(fs::remove_dir_all(&root)?)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn keystore_key_is_added_retired_and_reloaded_in_the_console() -> Result<()> {
     let root = Child::folder("keystores")?;
     let file = root.join("shop/keys");

@@ -32,7 +32,7 @@ fn number(variable: &str) -> Result<Option<u64>> {
     text.parse().map(Some).with_context(|| format!("{variable} is not a number"))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn random_sequences_agree_with_the_model() -> Result<()> {
     let first = number("KEYRAFT_FIRST_SEED")?.unwrap_or(0);
     let deadline = number("KEYRAFT_MINUTES")?.map(|minutes| Instant::now() + Duration::from_mins(minutes));
@@ -44,7 +44,7 @@ async fn random_sequences_agree_with_the_model() -> Result<()> {
     search::check(seeds.map(|seed| (format!("seed {seed}"), generate(seed)))).await
 }
 
-#[test]
+#[crate::ci_test]
 fn seeds_of_a_short_run_take_every_kind_of_step() {
     let taken: BTreeSet<_> = (0..SEEDS).flat_map(generate).map(Step::name).collect();
 

@@ -35,7 +35,7 @@ fn holds(list: &Value, names: &[&str]) -> bool {
     list.as_array().is_some_and(|list| names.iter().all(|name| list.contains(&json!(name))))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn multivalued_claims_aggregate_over_mappers_and_parent_groups() -> Result<()> {
     let said = token(&["keys", "codes"].map(|name| listing("usermodel-attribute", "opens", name))).await?;
 
@@ -43,7 +43,7 @@ async fn multivalued_claims_aggregate_over_mappers_and_parent_groups() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn other_mappers_add_to_the_roles() -> Result<()> {
     let said = token(&[
         listing("group-membership", "realm_access.roles", ""),
@@ -59,7 +59,7 @@ async fn other_mappers_add_to_the_roles() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn audience_and_origin_mappers_run_without_a_claim_setting() -> Result<()> {
     let said = token(&["audience-resolve", "allowed-origins"].map(|kind| mapper(kind, &json!({})))).await?;
 
@@ -75,7 +75,7 @@ fn fixed(claim: &str, value: &str, kind: &str) -> Value {
     json!({ "name": claim, "protocol": "openid-connect", "protocolMapper": "oidc-hardcoded-claim-mapper", "config": config })
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn mappers_can_write_standard_claims() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("known", json!({})).await?;
@@ -101,7 +101,7 @@ async fn mappers_can_write_standard_claims() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_large_mapper_runs_or_is_refused() -> Result<()> {
     let large = |size| fixed("large", &json!(["x".repeat(size)]).to_string(), "JSON");
     assert!(token(&[large(20_000)]).await?["large"].is_array());
@@ -115,7 +115,7 @@ async fn a_large_mapper_runs_or_is_refused() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn composites_of_a_clients_own_roles_are_in_its_scope() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("included", json!({})).await?;

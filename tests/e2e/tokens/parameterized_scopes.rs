@@ -26,7 +26,7 @@ async fn scope(realm: &Realm<'_>, name: &str, kind: &str, mapper: &str, more: &V
     realm.create("/client-scopes", scope).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn parameterized_scope_values_are_validated_and_mapped() -> Result<()> {
     let keyraft = start().await?;
     let realm = keyraft.realm("values", json!({})).await?;

@@ -40,7 +40,7 @@ fn kid(token: &str) -> Result<Value> {
     Ok(header["kid"].clone())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn keys_missing_from_an_export_are_generated_on_import() -> Result<()> {
     let keyraft = fresh_keyraft().await?;
     let priority = json!({ "priority": ["100"] });
@@ -63,7 +63,7 @@ async fn keys_missing_from_an_export_are_generated_on_import() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn old_export_without_a_needed_key_still_signs_users_in() -> Result<()> {
     let keyraft = fresh_keyraft().await?;
     let keys = without_secrets(&[("hmac-generated", json!({ "algorithm": ["HS256"] }))]);
@@ -81,7 +81,7 @@ async fn old_export_without_a_needed_key_still_signs_users_in() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn tokens_are_issued_when_the_last_key_of_an_algorithm_is_passive() -> Result<()> {
     let keyraft = fresh_keyraft().await?;
     let realm = keyraft.realm("passive", json!({})).await?;
@@ -104,7 +104,7 @@ async fn tokens_are_issued_when_the_last_key_of_an_algorithm_is_passive() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rotated_key_still_verifies_its_tokens() -> Result<()> {
     const DAY: i64 = 24 * 3_600;
     let folder = Child::folder("clock")?;

@@ -20,7 +20,7 @@ fn mapper(kind: &str, more: &[(&str, &str)]) -> Value {
     json!({ "name": kind, "protocol": "openid-connect", "protocolMapper": kind, "config": config })
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn claims_parameter_binds_the_subject_and_an_essential_acr() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("requested", json!({})).await?;
@@ -103,7 +103,7 @@ async fn amr_lists_the_completed_steps_until_their_maximum_age() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn resource_is_compared_in_its_normal_form_and_issued_as_stored() -> Result<()> {
     const STORED: &str = "https://Tools.example";
     let keyraft = crate::in_process(&["--features=resource-indicators"]).await?;
@@ -149,7 +149,7 @@ async fn resource_is_compared_in_its_normal_form_and_issued_as_stored() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn resource_restricts_the_audience_in_tokens_and_introspection() -> Result<()> {
     const URL: &str = "https://tools.example/mcp";
     let keyraft = crate::in_process(&["--features=resource-indicators"]).await?;

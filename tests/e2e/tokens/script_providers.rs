@@ -96,7 +96,7 @@ fn claim(reply: &Reply) -> Result<Value> {
     Ok(claims(reply.text("access_token")?)?["out"].take())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn scripts_are_providers_only_with_the_feature() -> Result<()> {
     for (options, is_listed) in [(&[][..], true), (&["--feature-scripts=disabled"], false)] {
         let keyraft = Scripts::new().mapper("m.js", "").authenticator("a.js", "").start_with(options).await?;
@@ -110,7 +110,7 @@ async fn scripts_are_providers_only_with_the_feature() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn faulty_descriptor_stops_the_start() {
     let mut missing = Scripts::new().mapper("gone.js", "");
     missing.files.clear();
@@ -125,7 +125,7 @@ async fn faulty_descriptor_stops_the_start() {
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn faulty_script_is_named_at_the_start_and_the_others_run() -> Result<()> {
     let unused = "if (false) new java.io.File('a');\n'ok'";
     let keyraft = Scripts::new().mapper("syntax.js", "\nvar = 1").mapper("unused.js", unused).start().await?;
@@ -160,7 +160,7 @@ async fn confined_worker_has_time_zones_random_uuids_roles_and_credentials() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn script_reads_its_realm_but_no_secret_and_no_earlier_call() -> Result<()> {
     let reader = "var client = keycloakSession.context.client, group = user.groupsStream.findFirst().get();
         Object.prototype.calls = (Object.prototype.calls || 0) + 1;
@@ -186,7 +186,7 @@ async fn script_reads_its_realm_but_no_secret_and_no_earlier_call() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn script_at_a_limit_refuses_and_the_next_call_runs() -> Result<()> {
     for (source, limit, expected) in [
         // The load of the machine decides whether its processor time or its deadline ends it.
@@ -208,7 +208,7 @@ async fn script_at_a_limit_refuses_and_the_next_call_runs() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn endless_script_holds_only_its_share_of_the_workers() -> Result<()> {
     let scripts = Scripts::new().mapper("endless.js", ENDLESS).mapper("good.js", "'ok'");
     let keyraft = scripts.start_with(&["--scripts-workers=4", "--scripts-time-limit=5m"]).await?;
@@ -230,7 +230,7 @@ async fn endless_script_holds_only_its_share_of_the_workers() -> Result<()> {
 }
 
 #[cfg(target_os = "linux")]
-#[tokio::test]
+#[crate::ci_test]
 async fn worker_starts_on_demand_is_confined_and_ends_with_the_server() -> Result<()> {
     use anyhow::Context as _;
 

@@ -35,7 +35,7 @@ async fn alice_signs_in(server: &Server) -> Result<u16> {
     Ok(reply(client()?.post(token).basic_auth("till", Some("till-secret")).form(&form)).await?.status)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_realm_in_the_import_folder_is_there_after_the_first_start() -> Result<()> {
     let folder = Folder::new()?;
     let import = folder.path().join("data/import");
@@ -48,7 +48,7 @@ async fn a_realm_in_the_import_folder_is_there_after_the_first_start() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_import_reports_what_it_did_and_a_broken_file_changes_nothing() -> Result<()> {
     let folder = Folder::new()?;
     let good = folder.path().join("good.json");
@@ -73,7 +73,7 @@ async fn an_import_reports_what_it_did_and_a_broken_file_changes_nothing() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_administrator_made_by_command_can_sign_in() -> Result<()> {
     let folder = Folder::new()?;
     Server::start(&folder, &[]).await?;
@@ -93,7 +93,7 @@ async fn an_administrator_made_by_command_can_sign_in() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn a_plan_names_every_step_and_a_migration_leaves_none() -> Result<()> {
     let folder = Folder::new()?;
     let run = |verb: &str| {
@@ -110,7 +110,7 @@ fn a_plan_names_every_step_and_a_migration_leaves_none() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_export_holds_what_an_import_needs() -> Result<()> {
     let folder = Folder::new()?;
     let other = Folder::new()?;
@@ -135,7 +135,7 @@ fn on_data(folder: &Folder, arguments: &[&str]) -> Result<(Option<i32>, String)>
     ended(binary().args(arguments).env("KEYRAFT_DATA_DIR", folder.path().join("data")))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn users_are_exported_to_several_files_and_reimported() -> Result<()> {
     let folder = Folder::new()?;
     let other = Folder::new()?;
@@ -167,7 +167,7 @@ async fn users_are_exported_to_several_files_and_reimported() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_placeholder_is_replaced_where_it_is_set_and_never_becomes_a_secret() -> Result<()> {
     let folder = Folder::new()?;
     Server::start(&folder, &[]).await?;
@@ -190,7 +190,7 @@ async fn a_placeholder_is_replaced_where_it_is_set_and_never_becomes_a_secret() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_import_into_an_empty_database_makes_the_administrator_or_says_how() -> Result<()> {
     let named = Folder::new()?;
     let nobody = Folder::new()?;
@@ -226,7 +226,7 @@ async fn service_token(server: &Server, client_id: &str, secret: &str) -> Result
     Ok(reply(client()?.post(token).basic_auth(client_id, Some(secret)).form(&form)).await?.status)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn admin_service_account_is_created_at_first_start_or_by_command() -> Result<()> {
     let folder = Folder::new()?;
     let first = [

@@ -49,7 +49,7 @@ fn sorted<'a>(list: &'a Value, field: &str) -> Vec<&'a str> {
     values
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn migrations_restore_the_claims_that_were_built_into_the_version() -> Result<()> {
     let keyraft = keyraft().await?;
     for (version, expected) in [
@@ -98,7 +98,7 @@ async fn a_file_without_a_version_only_loses_the_obsolete_registration_action() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registration_and_terms_of_version_19_work() -> Result<()> {
     let keyraft = keyraft().await?;
     let step = |name: &str, priority: u8| json!({"authenticator": name, "requirement": "REQUIRED", "priority": priority});
@@ -148,7 +148,7 @@ async fn registration_and_terms_of_version_19_work() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_user_profile_keeps_the_behaviour_that_it_had_before_version_24() -> Result<()> {
     let keyraft = keyraft().await?;
     let pieces = json!({"org.keycloak.userprofile.UserProfileProvider": [{
@@ -174,7 +174,7 @@ async fn the_user_profile_keeps_the_behaviour_that_it_had_before_version_24() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn flows_of_version_7_keep_their_meaning() -> Result<()> {
     let keyraft = keyraft().await?;
     let step = |name: &str, requirement: &str, priority: u8| json!({"authenticator": name, "requirement": requirement, "priority": priority});
@@ -222,7 +222,7 @@ async fn flows_of_version_7_keep_their_meaning() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_federation_providers_become_components() -> Result<()> {
     let keyraft = keyraft().await?;
     let file = json!({

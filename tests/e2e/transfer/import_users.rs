@@ -31,7 +31,7 @@ async fn import(
     keyraft.read(&realm.path("/users")).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn file_is_checked_before_it_is_imported_and_the_exit_code_tells_the_result() -> Result<()> {
     let keyraft = keyraft().await?;
     let folder = Folder::new()?;
@@ -66,7 +66,7 @@ async fn file_is_checked_before_it_is_imported_and_the_exit_code_tells_the_resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn future_expiry_in_a_file_ends_a_new_or_updated_account() -> Result<()> {
     let keyraft = keyraft().await?;
     let folder = Folder::new()?;
@@ -125,7 +125,7 @@ async fn export_of_another_product_brings_its_passwords_and_its_blocks() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn import_needs_a_decision_on_a_status_column_and_on_missing_groups() -> Result<()> {
     let keyraft = keyraft().await?;
     let folder = Folder::new()?;

@@ -212,7 +212,7 @@ async fn people_sign_in(folder: &Folder, export: &Export) -> Result<usize> {
     Ok(people.len())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn third_party_realms_survive_import_and_export() -> Result<()> {
     let Ok(folder) = std::env::var("KEYRAFT_REALMS") else {
         keyraft_harness::skip("KEYRAFT_REALMS names no folder with realm exports");

@@ -52,6 +52,10 @@ impl Program {
         })
     }
 
+    pub(super) fn is_target(&self, name: &str) -> bool {
+        self.target.as_deref() == Some(name)
+    }
+
     pub(super) fn belongs_to(&self, part: &Part) -> bool {
         let has_crate = part.suite != Suite::Unit || part.has_all_crates() || self.package.ends_with("store");
         has_crate
@@ -82,7 +86,11 @@ impl Program {
 fn selection(plan: &[(&Part, Tier)], tiers: &Tiers) -> Result<BTreeSet<String>> {
     let mut arguments = BTreeSet::new();
     for &(part, tier) in plan {
-        arguments.extend(part.targets().iter().map(|target| format!("--test={target}")));
+        if let Some(target) = tiers.of(part).reduced_target(tier) {
+            arguments.insert(format!("--test={target}"));
+        } else {
+            arguments.extend(part.targets().iter().map(|target| format!("--test={target}")));
+        }
         if part.has_all_crates() {
             arguments.extend(["--lib", "--bins"].map(str::to_owned));
         }
@@ -127,5 +135,14 @@ mod tests {
         assert!(!quick.iter().any(|argument| argument.contains("features")), "{quick:?}");
         assert!(!ci.iter().any(|argument| argument.starts_with("--exclude")), "{ci:?}");
         assert!(ci.contains("--test=features"));
+    }
+
+    #[test]
+    fn each_tier_builds_one_of_the_two_e2e_targets() {
+        let quick = arguments(&Options::default());
+        let ci = arguments(&Options { ci: true, ..Options::default() });
+
+        assert!(quick.contains("--test=e2e-quick") && !quick.contains("--test=e2e"), "{quick:?}");
+        assert!(ci.contains("--test=e2e") && !ci.contains("--test=e2e-quick"), "{ci:?}");
     }
 }

@@ -100,7 +100,11 @@ impl<'a> Runner<'a> {
     /// Runs a part whose programs use Rust's test harness.
     fn run_tests(&self, part: &Part, table: &Table, tier: Tier, results: &mut PartResults) -> Result<()> {
         let mut listed = Vec::new();
-        for program in self.programs.iter().filter(|program| program.belongs_to(part)) {
+        let programs = self.programs.iter().filter(|program| match table.reduced_target(tier) {
+            Some(target) => program.is_target(target),
+            None => program.belongs_to(part),
+        });
+        for program in programs {
             let prefix = if part.suite == Suite::Unit { program.prefix() } else { String::new() };
             let tests: Vec<String> = program
                 .list()?
@@ -120,8 +124,12 @@ impl<'a> Runner<'a> {
         if !unbuilt.is_empty() {
             results.missing.push(format!("the tests of {}: {}", unbuilt.join(", "), Tier::Ci.reason()));
         }
-        let tiers = table
-            .assign(&listed.iter().flat_map(|(.., tests)| tests).map(String::as_str).collect::<Vec<_>>())?;
+        if table.reduced_target(tier).is_some() {
+            results.missing.push(format!("the tests marked `ci_test`: {}", Tier::Ci.reason()));
+        }
+
+        let names: Vec<&str> = listed.iter().flat_map(|(.., tests)| tests).map(String::as_str).collect();
+        let tiers = table.assign(&names, tier)?;
         for (program, prefix, tests) in &listed {
             let pending: Vec<_> = tests.iter().filter(|test| !results.has_passed(test)).collect();
             let mut together = Vec::new();

@@ -75,7 +75,7 @@ mod tests {
         let mut is_marked = file.extension().is_some_and(|kind| kind == "py");
         let mut names = Vec::new();
         for line in text.lines().map(str::trim) {
-            if line.starts_with("#[test]") || line.starts_with("#[tokio::test") {
+            if ["#[test]", "#[tokio::test", "#[crate::ci_test"].iter().any(|mark| line.starts_with(mark)) {
                 is_marked = true;
             }
             let line = line.strip_prefix("async ").unwrap_or(line);

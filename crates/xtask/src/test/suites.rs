@@ -177,7 +177,10 @@ impl Part {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::{cargo, output};
+    use crate::{
+        command::{cargo, output},
+        test::tiers::Tiers,
+    };
 
     #[test]
     fn upgrade_and_migration_tests_run_only_in_their_own_parts() {
@@ -197,10 +200,13 @@ mod tests {
         let metadata: serde_json::Value = serde_json::from_str(&metadata).unwrap();
         let packages = metadata["packages"].as_array().unwrap();
         let targets = packages.iter().flat_map(|package| package["targets"].as_array().unwrap());
+        let tiers = Tiers::read().unwrap();
 
         for target in targets.filter(|target| target["kind"][0] == "test") {
             let name = target["name"].as_str().unwrap();
-            let is_run = PARTS.iter().any(|part| part.targets().contains(&name));
+            let is_run = PARTS.iter().any(|part| {
+                part.targets().contains(&name) || tiers.of(part).reduced_target(Tier::Quick) == Some(name)
+            });
             assert!(is_run, "no suite runs the test target {name}; move it into tests/integration");
         }
     }

@@ -1,6 +1,6 @@
 //! Reads `tests/tiers.toml`, which assigns every test to a tier.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, ensure};
 use serde::Deserialize;
@@ -44,9 +44,8 @@ pub(super) struct Table {
     ci: Vec<String>,
     #[serde(default)]
     full: Vec<String>,
-    /// Whether the first test of each module is quick, among those that no prefix matches.
-    #[serde(default)]
-    first_of_each_module: bool,
+    /// The test target that the quick tier builds instead of the part's own. It has only the quick tests.
+    quick_target: Option<String>,
     /// The tests that saturate the machine or assert on timing. They run one at a time.
     #[serde(default)]
     exclusive: Vec<String>,
@@ -60,8 +59,13 @@ impl Table {
 
     /// Returns the first tier that has any test.
     pub(super) fn lowest(&self) -> Tier {
-        let unlisted = if self.first_of_each_module { Tier::Quick } else { self.default };
+        let unlisted = if self.quick_target.is_some() { Tier::Quick } else { self.default };
         self.prefixes().map(|(_, tier)| tier).fold(unlisted, Ord::min)
+    }
+
+    /// Returns the test target that `tier` builds instead of the part's own, if there is one.
+    pub(super) fn reduced_target(&self, tier: Tier) -> Option<&str> {
+        if tier == Tier::Quick { self.quick_target.as_deref() } else { None }
     }
 
     /// Returns the folders of the crates whose tests `tier` does not compile.
@@ -81,23 +85,23 @@ impl Table {
 
     /// Returns the tier of each test: that of its longest prefix, or else the default.
     ///
-    /// Fails if a prefix matches no test, so that a renamed test does not change its tier unnoticed.
-    pub(super) fn assign<'a>(&self, tests: &[&'a str]) -> Result<BTreeMap<&'a str, Tier>> {
+    /// `built` is the tier for which the tests were compiled. Fails if a prefix matches no test, so that a renamed test does not
+    /// change its tier unnoticed.
+    pub(super) fn assign<'a>(&self, tests: &[&'a str], built: Tier) -> Result<BTreeMap<&'a str, Tier>> {
+        if self.reduced_target(built).is_some() {
+            return Ok(tests.iter().map(|&test| (test, Tier::Quick)).collect());
+        }
+
         for prefix in self.prefixes().map(|(prefix, _)| prefix).chain(&self.exclusive) {
             let has_test = tests.iter().any(|test| test.starts_with(prefix));
             ensure!(has_test || self.is_unbuilt(prefix, tests), "{FILE}: {prefix} matches no test");
         }
+
         let mut tiers = BTreeMap::new();
-        let mut modules = BTreeSet::new();
         for &test in tests {
             let matching = self.prefixes().filter(|(prefix, _)| test.starts_with(*prefix));
-            let module = test.rsplit_once("::").map(|(module, _)| module);
-            let tier = match matching.max_by_key(|(prefix, _)| prefix.len()) {
-                Some((_, tier)) => tier,
-                None if self.first_of_each_module && modules.insert(module) => Tier::Quick,
-                None => self.default,
-            };
-            tiers.insert(test, tier);
+            let longest = matching.max_by_key(|(prefix, _)| prefix.len());
+            tiers.insert(test, longest.map_or(self.default, |(_, tier)| tier));
         }
         Ok(tiers)
     }
@@ -145,26 +149,25 @@ mod tests {
     fn longest_prefix_decides_the_tier() {
         let tests = ["saml::sso::a", "saml::logout::a", "console::saml::a"];
 
-        let tiers = table().assign(&tests).unwrap();
+        let tiers = table().assign(&tests, Tier::Quick).unwrap();
 
         assert_eq!(tests.map(|test| tiers[test]), [Tier::Quick, Tier::Ci, Tier::Full]);
         assert_eq!(table().lowest(), Tier::Quick);
     }
 
     #[test]
-    fn first_unlisted_test_of_each_module_is_quick() {
-        let table: Table =
-            toml::from_str("default = 'ci'\nfirst_of_each_module = true\nci = ['m::a']").unwrap();
+    fn every_test_of_a_quick_target_is_quick() {
+        let table: Table = toml::from_str("default = 'ci'\nquick_target = 'few'\nfull = ['m::z']").unwrap();
 
-        let tiers = table.assign(&["m::a", "m::b", "m::c", "m::n::a"]).unwrap();
-
-        assert_eq!(tiers.into_values().collect::<Vec<_>>(), [Tier::Ci, Tier::Quick, Tier::Ci, Tier::Quick]);
+        assert_eq!(table.lowest(), Tier::Quick);
+        assert_eq!(table.assign(&["m::a"], Tier::Quick).unwrap()["m::a"], Tier::Quick);
+        assert!(table.assign(&["m::a"], Tier::Ci).is_err(), "the whole target must have m::z");
     }
 
     #[test]
     fn prefix_without_a_test_is_an_error() {
-        assert!(table().assign(&["saml::sso::a"]).is_ok());
-        let error = table().assign(&["saml::login::a"]).unwrap_err();
+        assert!(table().assign(&["saml::sso::a"], Tier::Quick).is_ok());
+        let error = table().assign(&["saml::login::a"], Tier::Quick).unwrap_err();
         assert_eq!(error.to_string(), "tests/tiers.toml: saml::sso:: matches no test");
     }
 
@@ -173,8 +176,8 @@ mod tests {
         let table: Table =
             toml::from_str("default = 'quick'\nci_crates = ['saml']\nfull = ['saml::sso::']").unwrap();
 
-        assert!(table.assign(&["core::a"]).is_ok());
-        assert!(table.assign(&["core::a", "saml::logout::a"]).is_err());
+        assert!(table.assign(&["core::a"], Tier::Quick).is_ok());
+        assert!(table.assign(&["core::a", "saml::logout::a"], Tier::Quick).is_err());
     }
 
     #[test]

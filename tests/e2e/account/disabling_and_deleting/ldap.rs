@@ -37,7 +37,7 @@ async fn sign_in(listener: &Listener<'_>, name: &str) -> Result<String> {
     Ok(found[0]["id"].as_str().context("no id")?.to_owned())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn applications_get_a_logout_when_a_sync_or_a_login_finds_the_entry_disabled() -> Result<()> {
     let Some(ldap) = OpenLdap::start().await? else { return Ok(()) };
     let keyraft = server().await?;
@@ -61,7 +61,7 @@ async fn applications_get_a_logout_when_a_sync_or_a_login_finds_the_entry_disabl
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn full_sync_refuses_the_user_of_a_deleted_entry_until_it_shows_again() -> Result<()> {
     let Some(ldap) = OpenLdap::start().await? else { return Ok(()) };
     let keyraft = server().await?;
@@ -127,7 +127,7 @@ async fn api_key_is_checked_in_the_directory_like_a_session() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn deleting_job_keeps_a_read_only_user_out_and_the_console_warns_that_it_does_not() -> Result<()> {
     let Some(ldap) = OpenLdap::start().await? else { return Ok(()) };
     let keyraft = server().await?;
@@ -159,7 +159,7 @@ async fn deleting_job_keeps_a_read_only_user_out_and_the_console_warns_that_it_d
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn deleting_step_keeps_a_writable_user_out_and_changes_the_entry_only_if_it_propagates() -> Result<()> {
     let Some(ldap) = OpenLdap::start().await? else { return Ok(()) };
     let keyraft = server().await?;

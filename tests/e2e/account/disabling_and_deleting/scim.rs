@@ -27,7 +27,7 @@ async fn staff(realm: &Realm<'_>) -> Result<Vec<String>> {
     Ok(column(&read(realm, "/groups/staff/members").await?, "/id"))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn deactivation_and_removal_take_effect_when_the_rest_of_a_user_is_refused() -> Result<()> {
     let keyraft = server().await?;
     let realm = realm(&keyraft, with_staff(&[user("ann"), user("bob")])).await?;
@@ -66,7 +66,7 @@ async fn deactivation_and_removal_take_effect_when_the_rest_of_a_user_is_refused
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unchanged_values_are_not_validated() -> Result<()> {
     let keyraft = server().await?;
     let imported =
@@ -87,7 +87,7 @@ async fn unchanged_values_are_not_validated() -> Result<()> {
     set_enabled(&realm, "old", false).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn removal_takes_effect_when_the_rest_of_a_group_is_refused() -> Result<()> {
     let keyraft = server().await?;
     let mut outside = administrator("outside", &["view-users"]);
@@ -125,7 +125,7 @@ async fn removal_takes_effect_when_the_rest_of_a_group_is_refused() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn administrator_who_leaves_is_signed_out_and_named_on_the_home_page() -> Result<()> {
     let keyraft = server().await?;
     let users = [administrator("desk", &["query-groups"]), administrator("boss", &["realm-admin"])];
@@ -151,7 +151,7 @@ async fn administrator_who_leaves_is_signed_out_and_named_on_the_home_page() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn token_with_the_option_only_takes_access_from_administrators_and_spares_the_last() -> Result<()> {
     let keyraft = server().await?;
     let users = [
@@ -185,7 +185,7 @@ async fn token_with_the_option_only_takes_access_from_administrators_and_spares_
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reported_leaver_cannot_dismiss_the_report() -> Result<()> {
     let keyraft = server().await?;
     let realm = realm(&keyraft, with_staff(&[administrator("desk", &["manage-users"])])).await?;
@@ -201,7 +201,7 @@ async fn reported_leaver_cannot_dismiss_the_report() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn group_that_a_workflow_names_is_replaced_and_emptied_around_an_administrator() -> Result<()> {
     let keyraft = server().await?;
     let realm = realm(&keyraft, with_staff(&[user("ann"), administrator("desk", &["query-groups"])])).await?;
@@ -270,7 +270,7 @@ async fn administrator_leaves_a_watched_group_if_its_workflows_only_take_access_
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn organization_cannot_free_the_names_of_a_member_whom_the_operator_blocked() -> Result<()> {
     let keyraft = server().await?;
     let settings = json!({"users": [user("ann")], "organizationsEnabled": true, "organizations": [organization_of("ann")]});
@@ -306,7 +306,7 @@ async fn organization_cannot_free_the_names_of_a_member_whom_the_operator_blocke
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn scim_lifts_only_its_own_block_or_one_without_a_record() -> Result<()> {
     let keyraft = server().await?;
     let restored = json!({"enabled": false, "attributes": {"keyraft.disabled-by": ["administrator"]}});

@@ -79,7 +79,7 @@ async fn disable(console: &mut Console, directory: &Directory<'_>, id: &str, end
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn every_origin_of_a_block_has_the_documented_effects() -> Result<()> {
     let keyraft = server().await?;
     let settings = json!({
@@ -166,7 +166,7 @@ async fn delete(console: &mut Console, shop: &Shop<'_>, store: &str, id: &str) -
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn every_origin_of_a_deletion_has_the_documented_effects() -> Result<()> {
     let keyraft = server().await?;
     let local = DELETIONS.into_iter().filter(|(_, is_copy)| !is_copy).map(|(id, _)| id);
@@ -238,7 +238,7 @@ async fn automated_deletion_keeps_out_a_user_whose_ldap_entry_stays() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn deleted_ldap_entry_has_the_effects_of_a_deletion() -> Result<()> {
     let Some(ldap) = OpenLdap::start().await? else { return Ok(()) };
     ldap.apply(&["ada", "bob"].map(OpenLdap::person_ldif).concat())?;
@@ -262,7 +262,7 @@ async fn deleted_ldap_entry_has_the_effects_of_a_deletion() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn replaced_user_and_switched_off_service_account_have_the_effects_of_a_deletion() -> Result<()> {
     let keyraft = server().await?;
     let users = ["clerk", "same", "other"].map(user);

@@ -44,7 +44,7 @@ async fn markers_and_blocks_move_with_a_backup() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_who_has_not_moved_is_offboarded_until_an_administrator_forgets_it() -> Result<()> {
     let keyraft = server().await?;
     let marker = json!({"id": "7", "username": "restored", "removedAt": 1}).to_string();
@@ -77,7 +77,7 @@ async fn user_who_has_not_moved_is_offboarded_until_an_administrator_forgets_it(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn renamed_user_leaves_during_an_outage_of_a_store_that_sends_no_id() -> Result<()> {
     let keyraft = server().await?;
     let realm = realm(&keyraft, json!({})).await?;
@@ -107,7 +107,7 @@ async fn renamed_user_leaves_during_an_outage_of_a_store_that_sends_no_id() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn neither_a_password_nor_unlinking_admits_a_user_whom_the_store_has_disabled() -> Result<()> {
     let keyraft = server().await?;
     let realm = realm(&keyraft, json!({})).await?;

@@ -48,7 +48,7 @@ async fn account_links_keep_a_registered_referrer_and_the_locale() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn account_pages_sign_out_a_device_and_revoke_offline_access() -> Result<()> {
     let Some(keyraft) = own_keyraft().await? else { return Ok(()) };
     let realm = keyraft.realm("revoking", json!({ "eventsEnabled": true })).await?;
@@ -85,7 +85,7 @@ async fn account_pages_sign_out_a_device_and_revoke_offline_access() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn account_roles_apply_alike_to_pages_and_api() -> Result<()> {
     let Some(keyraft) = own_keyraft().await? else { return Ok(()) };
     let realm = keyraft.realm("entitled", json!({})).await?;

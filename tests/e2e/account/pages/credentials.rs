@@ -50,7 +50,7 @@ async fn offer_more(realm: &Realm<'_>) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn security_page_renames_and_removes_the_credentials_that_flows_offer() -> Result<()> {
     let Some(keyraft) = own_keyraft().await? else { return Ok(()) };
     let realm = keyraft.realm("keys", json!({})).await?;

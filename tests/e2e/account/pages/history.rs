@@ -48,7 +48,7 @@ async fn activity_page_tells_only_the_users_own_events() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn download_has_no_secrets_and_needs_a_recent_login_of_the_user() -> Result<()> {
     let Some(keyraft) = own_keyraft().await? else { return Ok(()) };
     let realm =

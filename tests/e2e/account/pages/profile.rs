@@ -12,7 +12,7 @@ use crate::{
     support::shop::{Shop, parameter},
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn profile_page_saves_only_what_the_user_profile_allows() -> Result<()> {
     let Some(keyraft) = own_keyraft().await? else { return Ok(()) };
     let settings = json!({ "internationalizationEnabled": true, "supportedLocales": ["en", "ar"] });

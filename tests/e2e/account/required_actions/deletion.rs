@@ -23,7 +23,7 @@ async fn deletion(realm: &Realm<'_>, person: &Person, kind: &str) -> Result<Opti
     Ok(found.and_then(|held| held["id"].as_str()).map(|id| format!("delete_credential:{id}")))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn delete_credential_removes_only_an_own_removable_credential() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -61,7 +61,7 @@ async fn delete_credential_removes_only_an_own_removable_credential() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn delete_credential_requires_the_level_that_the_credential_guards() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {

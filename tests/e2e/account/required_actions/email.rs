@@ -14,7 +14,7 @@ use crate::{
 
 const ASK: [(&str, &str); 1] = [("kc_action", "UPDATE_EMAIL")];
 
-#[tokio::test]
+#[crate::ci_test]
 async fn update_email_validates_and_changes_the_address_and_username() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("new-address", json!({ "eventsEnabled": true })).await?;
@@ -96,7 +96,7 @@ async fn update_email_link_changes_the_pending_address_once() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn update_email_link_is_void_after_a_cancellation_or_another_change() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;

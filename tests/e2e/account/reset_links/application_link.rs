@@ -53,7 +53,7 @@ async fn assert_ends_signed_out(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_link_of_a_client_ends_at_its_home_url_and_needs_no_account_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -70,7 +70,7 @@ async fn reset_link_of_a_client_ends_at_its_home_url_and_needs_no_account_client
     assert_ends_signed_out(&mut agent, &done, &shop, HOME).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_link_with_a_redirect_uri_returns_there_with_a_code_after_any_consent() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -88,7 +88,7 @@ async fn reset_link_with_a_redirect_uri_returns_there_with_a_code_after_any_cons
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_link_gives_no_code_or_session_to_a_client_that_demands_more() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -146,7 +146,7 @@ async fn reset_is_no_way_round_the_browser_flow_of_a_client() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_without_a_request_cannot_become_a_login_or_return_to_a_removed_uri() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -173,7 +173,7 @@ async fn reset_without_a_request_cannot_become_a_login_or_return_to_a_removed_ur
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_link_is_refused_for_a_wrong_client_or_redirect_uri() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;

@@ -84,7 +84,7 @@ async fn open_link(
     if page.status == 200 { agent.open(&page.link("action-token")?).await } else { Ok(page) }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn owner_of_a_typed_address_gets_the_account_without_what_its_author_attached() -> Result<()> {
     for (verifies, is_from_administrator) in [(false, false), (true, false), (false, true), (true, true)] {
         let keyraft = in_process(&[]).await?;
@@ -128,7 +128,7 @@ async fn owner_of_a_typed_address_gets_the_account_without_what_its_author_attac
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn owner_who_asked_for_the_link_replaces_the_strangers_otp_and_is_signed_in() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -153,7 +153,7 @@ async fn owner_who_asked_for_the_link_replaces_the_strangers_otp_and_is_signed_i
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn owner_of_a_mistyped_address_must_give_the_second_factor_of_a_guarded_account() -> Result<()> {
     for (guard, is_from_administrator) in
         [("role", false), ("role", true), ("group", false), ("setting", true)]
@@ -193,7 +193,7 @@ async fn owner_of_a_mistyped_address_must_give_the_second_factor_of_a_guarded_ac
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn holder_who_is_signed_in_keeps_their_links_when_a_reset_proves_their_address() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -212,7 +212,7 @@ async fn holder_who_is_signed_in_keeps_their_links_when_a_reset_proves_their_add
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn link_hands_over_no_account_that_another_domains_organization_manages() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -262,7 +262,7 @@ async fn address_that_nobody_vouches_for_at_a_provider_is_unproven() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn holder_gives_their_second_factor_instead_of_a_handover_and_keeps_everything() -> Result<()> {
     for is_from_administrator in [false, true] {
         let keyraft = in_process(&[]).await?;
@@ -286,7 +286,7 @@ async fn holder_gives_their_second_factor_instead_of_a_handover_and_keeps_everyt
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn verification_by_another_reader_does_not_let_them_pass_the_second_factor() -> Result<()> {
     for way in ["verification", "VERIFY_EMAIL", "UPDATE_PROFILE"] {
         let keyraft = in_process(&[]).await?;
@@ -307,7 +307,7 @@ async fn verification_by_another_reader_does_not_let_them_pass_the_second_factor
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn verification_keeps_the_links_through_a_reset_only_if_the_holder_stands_behind_it() -> Result<()> {
     for case in ["stranger", "holder", "holder later", "administrator"] {
         let keyraft = in_process(&[]).await?;
@@ -349,7 +349,7 @@ async fn verification_keeps_the_links_through_a_reset_only_if_the_holder_stands_
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reader_who_confirms_a_changed_address_does_not_pass_the_second_factor() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -381,7 +381,7 @@ async fn reader_who_confirms_a_changed_address_does_not_pass_the_second_factor()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invitation_adds_no_account_whose_address_another_reader_has_verified() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;

@@ -85,7 +85,7 @@ fn settings() -> Value {
     })
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn resource_server_import_round_trips_and_is_evaluated() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -123,7 +123,7 @@ async fn resource_server_import_round_trips_and_is_evaluated() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invalid_authorization_input_is_refused_and_changes_nothing() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {

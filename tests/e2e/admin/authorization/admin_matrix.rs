@@ -95,12 +95,12 @@ async fn replay(keyraft: &Keyraft, version: &str, recording: &str) -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn admin_permissions_v2_answer_as_keycloak() -> Result<()> {
     replay(&keyraft().await?, "v2", include_str!("../../../authorization/admin_matrix/v2.jsonl")).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn admin_permissions_v1_answer_as_keycloak() -> Result<()> {
     let keyraft = crate::in_process(&["--features=admin-fine-grained-authz:v1"]).await?;
     replay(&keyraft, "v1", include_str!("../../../authorization/admin_matrix/v1.jsonl")).await?;

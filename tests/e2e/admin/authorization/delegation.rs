@@ -137,7 +137,7 @@ fn hidden_paths(route: &str) -> impl Iterator<Item = String> {
     })
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn manager_of_one_client_keeps_its_vault_expression_but_names_no_other() -> Result<()> {
     let keyraft = keyraft().await?;
     let scene = Scene::set(&keyraft).await?;
@@ -154,7 +154,7 @@ async fn manager_of_one_client_keeps_its_vault_expression_but_names_no_other() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn lists_pages_and_counts_hold_only_granted_entities() -> Result<()> {
     let keyraft = keyraft().await?;
     let scene = Scene::set(&keyraft).await?;
@@ -199,7 +199,7 @@ async fn lists_pages_and_counts_hold_only_granted_entities() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn every_route_and_page_refuses_entities_that_are_not_granted() -> Result<()> {
     let keyraft = keyraft().await?;
     let scene = Scene::set(&keyraft).await?;

@@ -9,7 +9,7 @@ pub(super) fn names(list: &Value) -> Vec<&str> {
     list.as_array().into_iter().flatten().filter_map(|entry| entry["name"].as_str()).collect()
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn resource_server_follows_the_switch_of_its_client() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("authz-switch", json!({})).await?;

@@ -10,7 +10,7 @@ const RESOURCES: &str = "/authz/protection/resource_set";
 const TICKETS: &str = "/authz/protection/permission/ticket";
 const POLICIES: &str = "/authz/protection/uma-policy";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn resources_are_managed_by_their_owner_and_the_resource_server() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let photos = Photos::open(&keyraft, "uma-resources").await?;
@@ -100,7 +100,7 @@ async fn a_ticket_gives_access_from_its_owners_grant_until_its_deletion() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_managed_policies_are_private_to_the_owner_of_their_resource() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let photos = Photos::open(&keyraft, "uma-policies").await?;

@@ -135,7 +135,7 @@ impl<'a> Server<'a> {
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn recorded_policy_sets_get_keycloaks_decisions() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-sets", serde_json::from_str(REALM)?).await?;

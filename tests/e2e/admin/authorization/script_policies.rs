@@ -67,7 +67,7 @@ async fn script_policy_decides_each_resource_and_a_failure_denies_whatever_the_l
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn script_policy_reads_the_bearer_token() -> Result<()> {
     let script = "var session = $evaluation.authorizationProvider.keycloakSession;
         var bearer = org.keycloak.authorization.util.Tokens.getAccessToken(session);
@@ -82,7 +82,7 @@ async fn script_policy_reads_the_bearer_token() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn script_policy_is_managed_and_exported_but_not_for_admin_permissions() -> Result<()> {
     let keyraft = start().await?;
     let realm = keyraft.realm("doors", json!({ "adminPermissionsEnabled": true })).await?;

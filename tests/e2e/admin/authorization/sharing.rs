@@ -85,7 +85,7 @@ fn assert_has(page: &Answer, status: u16, text: &str) {
     assert!(page.status == status && page.body.contains(text), "no {text}: {} {}", page.status, page.body);
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn account_pages_share_approve_and_revoke_without_script() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     if keyraft.skip_unless_own() {

@@ -164,7 +164,7 @@ async fn values(realm: &Realm<'_>) -> Result<Vec<(&'static str, String)>> {
     ])
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn uma_grant_decides_for_every_kind_of_caller_and_request() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm(&keyraft, "uma-decisions").await?;
@@ -190,7 +190,7 @@ async fn uma_grant_decides_for_every_kind_of_caller_and_request() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rpt_is_upgraded_refreshed_and_introspected_until_its_session_ends() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm(&keyraft, "uma-rpt").await?;
@@ -226,7 +226,7 @@ async fn rpt_is_upgraded_refreshed_and_introspected_until_its_session_ends() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rpt_is_not_refreshed_once_a_permission_is_withdrawn() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = realm(&keyraft, "uma-withdrawn").await?;
@@ -259,7 +259,7 @@ async fn rpt_is_not_refreshed_once_a_permission_is_withdrawn() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rpt_with_a_scope_of_no_resource_is_refreshed_while_the_scope_is_granted() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = realm(&keyraft, "uma-scope").await?;
@@ -284,7 +284,7 @@ async fn rpt_with_a_scope_of_no_resource_is_refreshed_while_the_scope_is_granted
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rpt_and_its_refresh_tokens_expire_at_the_users_next_end_date() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = realm(&keyraft, "uma-end-date").await?;
@@ -308,7 +308,7 @@ async fn rpt_and_its_refresh_tokens_expire_at_the_users_next_end_date() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn refused_ticket_submits_one_request_to_the_owner() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm(&keyraft, "uma-submit").await?;
@@ -369,7 +369,7 @@ async fn inherited_scope_is_requested_from_the_owner_and_its_grant_is_described(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rpt_widens_neither_the_roles_nor_the_lifetime_nor_the_binding_of_a_token() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {

@@ -20,7 +20,7 @@ fn badly_signed(claims: &Value) -> String {
     parts.map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".")
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn refused_client_authentication_has_an_event_with_its_cause_at_every_endpoint() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -98,7 +98,7 @@ async fn authorization_pages_name_the_cause_and_link_the_clients_terms() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn only_the_consent_page_loads_the_clients_logo_and_only_by_https() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -133,7 +133,7 @@ async fn only_the_consent_page_loads_the_clients_logo_and_only_by_https() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn required_otp_that_cannot_be_set_up_is_reported_as_a_missing_credential() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {

@@ -45,7 +45,7 @@ async fn expect(mailbox: &Mailbox, number: usize, name: &str, text: &str) -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn event_mail_reports_each_change_once_where_the_listener_is_on() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -109,7 +109,7 @@ async fn event_mail_about_failed_logins_is_limited_and_leaves_other_mail_alone()
     expect(&mailbox, 4, "alice", "failed.").await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn event_mail_follows_keycloaks_options_and_message_keys() -> Result<()> {
     let options = [
         "--spi-events-listener--email--include-events=login_error,UPDATE_CREDENTIAL,user_disabled_by_permanent_lockout",
@@ -149,7 +149,7 @@ async fn event_mail_follows_keycloaks_options_and_message_keys() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn event_mail_to_a_silent_server_delays_no_login_and_no_other_email() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -171,7 +171,7 @@ async fn event_mail_to_a_silent_server_delays_no_login_and_no_other_email() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn event_mail_to_a_deferred_mailbox_lets_later_ones_pass() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;

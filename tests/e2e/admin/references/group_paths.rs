@@ -10,7 +10,7 @@ use crate::{
     tokens::eligibility::{admin, put},
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn no_change_gives_two_groups_one_path() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let group = |id: &str, name: &str, below: Value| json!({ "id": id, "name": name, "subGroups": below });
@@ -71,7 +71,7 @@ async fn no_change_gives_two_groups_one_path() -> Result<()> {
     put(&realm, "/groups/shift", json!({ "name": "shift/early" })).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn of_two_concurrent_groups_with_one_path_one_is_created() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("paths", json!({ "groups": [{ "id": "staff", "name": "staff" }] })).await?;

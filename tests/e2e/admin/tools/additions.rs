@@ -47,7 +47,7 @@ async fn role_is_mapped_and_unmapped_by_name_alone() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn search_and_q_must_both_match() -> Result<()> {
     let keyraft = keyraft().await?;
     let named = |field: &str| {

@@ -206,21 +206,21 @@ async fn sweep(is_selected: fn(&Case) -> bool) -> Result<Option<usize>> {
     Ok(Some(cases.len()))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn null_field_is_absent_on_every_route_of_a_realm() -> Result<()> {
     let swept = sweep(|case| case.path != cases::REALMS).await?;
     assert!(swept.is_none_or(|routes| routes > 70), "{swept:?}");
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn null_field_is_absent_when_a_realm_is_created() -> Result<()> {
     let swept = sweep(|case| case.path == cases::REALMS).await?;
     assert!(swept.is_none_or(|routes| routes == 1), "{swept:?}");
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn null_map_entry_removes_the_stored_entry() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("entries", json!({})).await?;

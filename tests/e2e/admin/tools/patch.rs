@@ -60,7 +60,7 @@ async fn allow_any_attribute(realm: &Realm<'_>) -> Result<()> {
     write(realm, Method::PUT, "/users/profile", profile).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_patch_changes_only_what_it_names() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("user-patch", json!({})).await?;
@@ -132,7 +132,7 @@ async fn client_patch_changes_only_what_it_names() -> Result<()> {
         .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policies_check_the_whole_patched_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-patch", json!({})).await?;
@@ -157,7 +157,7 @@ async fn client_policies_check_the_whole_patched_client() -> Result<()> {
     check_refused(&realm, &path, &[json!({"attributes": {pkce: null}}), json!({"attributes": null})]).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn realm_patch_changes_only_what_it_names() -> Result<()> {
     let keyraft = keyraft().await?;
     let mail =
@@ -199,7 +199,7 @@ async fn realm_patch_changes_only_what_it_names() -> Result<()> {
     .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn concurrent_patches_lose_no_change() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("racing-patches", json!({})).await?;
@@ -223,7 +223,7 @@ async fn concurrent_patches_lose_no_change() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn patch_emits_an_update_event_with_the_patch_and_no_secret() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft
@@ -256,7 +256,7 @@ async fn patch_emits_an_update_event_with_the_patch_and_no_secret() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn patch_is_described_and_passes_a_cors_preflight() -> Result<()> {
     let keyraft = keyraft().await?;
     let description = keyraft.read("/admin/openapi.json").await?;

@@ -15,7 +15,7 @@ async fn flow(realm: &Realm<'_>, alias: &str) -> Result<String> {
     realm.create(FLOWS, json!({"alias": alias, "providerId": "basic-flow", "topLevel": true})).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn new_password_keeps_the_id_and_position_of_the_credential() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("admin-credential", json!({"passwordPolicy": "passwordHistory(3)"})).await?;
@@ -37,7 +37,7 @@ async fn new_password_keeps_the_id_and_position_of_the_credential() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn executions_are_ordered_by_priority_and_then_by_age() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("admin-priorities", json!({})).await?;
@@ -66,7 +66,7 @@ async fn executions_are_ordered_by_priority_and_then_by_age() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn flows_are_listed_in_the_order_of_their_creation() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("admin-flow-order", json!({})).await?;
@@ -93,7 +93,7 @@ async fn flows_are_listed_in_the_order_of_their_creation() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn required_action_update_replaces_the_whole_config() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("admin-action-config", json!({})).await?;
@@ -124,7 +124,7 @@ async fn authenticator_config_without_an_execution_masks_only_secret_and_unknown
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn duplicate_emails_win_over_email_logins_in_one_realm_update() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("admin-emails", json!({"clientSessionIdleTimeout": 600})).await?;
@@ -147,7 +147,7 @@ async fn duplicate_emails_win_over_email_logins_in_one_realm_update() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn identity_provider_is_found_by_internal_id_and_keeps_its_false_booleans() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("admin-providers", json!({})).await?;
@@ -174,7 +174,7 @@ async fn identity_provider_is_found_by_internal_id_and_keeps_its_false_booleans(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn new_realm_has_ids_for_its_identity_providers_and_consistent_email_settings() -> Result<()> {
     let keyraft = keyraft().await?;
     let mapper = json!({"name": "m", "identityProviderAlias": "hub", "identityProviderMapper": "hardcoded-attribute-idp-mapper"});
@@ -192,7 +192,7 @@ async fn new_realm_has_ids_for_its_identity_providers_and_consistent_email_setti
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_search_prefixes_look_up_whole_values() -> Result<()> {
     let keyraft = keyraft().await?;
     let users =

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::keyraft;
 
-#[tokio::test]
+#[crate::ci_test]
 async fn server_info_lists_the_features_and_providers_that_run() -> Result<()> {
     let keyraft = keyraft().await?;
     let info = keyraft.read("/admin/serverinfo").await?;

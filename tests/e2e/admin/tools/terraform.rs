@@ -23,7 +23,7 @@ fn set(representation: &mut Value, pointer: &str, text: &str) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn masked_secret_with_a_new_destination_is_refused_with_both_fields_and_the_way_out() -> Result<()> {
     let keyraft = keyraft().await?;
     let smtp = json!({
@@ -122,7 +122,7 @@ async fn invalid_ldap_dn_is_saved_and_reported_for_a_provider_and_its_mappers() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn service_account_user_id_is_shown_on_request_and_never_stored() -> Result<()> {
     const FIELD: &str = "serviceAccountUserId";
     let keyraft = keyraft().await?;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{column, read, send, write};
 use crate::{federation::brokering::Broker, in_process, login::flow_engine::submit};
 
-#[tokio::test]
+#[crate::ci_test]
 async fn shared_email_address_stays_with_its_users_and_is_taken_for_others() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let email = "bo@example.test";
@@ -37,7 +37,7 @@ async fn shared_email_address_stays_with_its_users_and_is_taken_for_others() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn every_valid_address_can_be_the_username_on_every_path() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft
@@ -64,7 +64,7 @@ async fn every_valid_address_can_be_the_username_on_every_path() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_profile_is_reset_by_an_empty_body() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("reset", json!({})).await?;

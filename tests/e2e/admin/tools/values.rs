@@ -7,7 +7,7 @@ use serde_json::json;
 use super::{column, read, send, write};
 use crate::in_process;
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invalid_value_is_refused_unless_it_is_stored_or_exported() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let refused = keyraft.realm("new", json!({"id": "a;b"})).await.err().context("the id is accepted")?;
@@ -36,7 +36,7 @@ async fn invalid_value_is_refused_unless_it_is_stored_or_exported() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn empty_flow_alias_is_unset_and_a_bound_flow_names_its_user() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("flows", json!({})).await?;
@@ -52,7 +52,7 @@ async fn empty_flow_alias_is_unset_and_a_bound_flow_names_its_user() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn flow_or_sub_flow_of_an_identity_provider_cannot_be_deleted() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("flows", json!({})).await?;
@@ -100,7 +100,7 @@ async fn built_in_urls_and_otp_apps_follow_the_realm() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn uma_role_is_a_default_role_unless_the_realm_file_maps_it() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let roles = ["uma_authorization"];

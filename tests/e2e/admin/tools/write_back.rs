@@ -93,7 +93,7 @@ fn is_added(names: &[&str], path: &str, before: &str) -> bool {
     matches!(before, NOTHING | "[]" | "{}") && names.iter().any(|name| path.contains(name))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn every_kind_of_object_is_written_back_without_a_change() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft

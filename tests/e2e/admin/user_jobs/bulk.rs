@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{Jobs, column, row, sign_in};
 use crate::{admin::authorization::delegation::Policies, in_process};
 
-#[tokio::test]
+#[crate::ci_test]
 async fn every_bulk_action_changes_only_the_users_that_match() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -69,7 +69,7 @@ async fn author_who_deletes_themselves_comes_last() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn delegated_administrator_reaches_only_their_users_and_sees_only_their_jobs() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("shop", json!({"adminPermissionsEnabled": true})).await?;
@@ -105,7 +105,7 @@ async fn delegated_administrator_reaches_only_their_users_and_sees_only_their_jo
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn malformed_job_is_refused_with_its_cause() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("shop", json!({})).await?;

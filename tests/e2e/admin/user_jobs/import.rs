@@ -12,7 +12,7 @@ fn password(value: &str) -> Value {
     json!([{"type": "password", "value": value}])
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn imported_user_has_defaults_groups_roles_and_admin_events_and_signs_in() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let settings = json!({
@@ -40,7 +40,7 @@ async fn imported_user_has_defaults_groups_roles_and_admin_events_and_signs_in()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn refused_row_names_its_cause_and_leaves_no_user() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("shop", json!({"passwordPolicy": "length(8)"})).await?;
@@ -91,7 +91,7 @@ async fn existing_user_is_skipped_or_updated_and_keeps_their_password() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn import_invites_only_new_and_enabled_users() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -113,7 +113,7 @@ async fn import_invites_only_new_and_enabled_users() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn results_are_paged_and_filtered_across_the_parts_of_a_job() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("shop", json!({})).await?;
@@ -139,7 +139,7 @@ async fn results_are_paged_and_filtered_across_the_parts_of_a_job() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn waiting_password_is_sealed_and_outlasts_a_crash() -> Result<()> {
     let keyraft = fresh_keyraft().await?;
     if keyraft.skip_unless_own() || std::env::var_os("KEYRAFT_TEST_DB").is_some() {

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::{Jobs, admin_roles, column, import_and_invite, rows};
 use crate::in_process;
 
-#[tokio::test]
+#[crate::ci_test]
 async fn job_stops_at_the_next_row_when_its_author_is_dismissed() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let smtp = SilentMailServer::start().await?;
@@ -64,7 +64,7 @@ async fn cancelled_job_reports_its_current_row_and_begins_no_other() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn job_stops_when_the_mail_server_keeps_failing() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let smtp = SilentMailServer::start().await?;
@@ -80,7 +80,7 @@ async fn job_stops_when_the_mail_server_keeps_failing() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn dry_run_belongs_to_its_author_and_realm_and_expires_before_a_real_one() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("shop", json!({})).await?;
@@ -105,7 +105,7 @@ async fn dry_run_belongs_to_its_author_and_realm_and_expires_before_a_real_one()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn delegated_administrators_leave_room_for_other_jobs() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let smtp = SilentMailServer::start().await?;

@@ -21,7 +21,7 @@ fn recipients(mailbox: &Mailbox) -> Vec<String> {
     mailbox.all().iter().map(|mail| mail.to.concat()).collect()
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn import_waits_for_a_throttling_mail_server_and_invites_everyone_once() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -40,7 +40,7 @@ async fn import_waits_for_a_throttling_mail_server_and_invites_everyone_once() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invitation_fails_at_once_for_a_full_mailbox_and_after_a_day_of_throttling() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -112,7 +112,7 @@ async fn deferred_mailbox_holds_up_neither_its_job_nor_another() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn deferred_row_of_a_bulk_invitation_is_done_once_sent_and_failed_once_cancelled() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -141,7 +141,7 @@ async fn deferred_row_of_a_bulk_invitation_is_done_once_sent_and_failed_once_can
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unusable_mailboxes_do_not_stop_a_job_but_a_refused_sender_does() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     for (name, reply, state, sent) in [

@@ -19,7 +19,7 @@ fn grant(role: &str) -> Value {
     json!({"uses": "grant-role", "with": {"role": role}})
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn workflow_without_its_author_removes_access_and_gives_none_until_it_is_taken_over() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-orphan").await?;
@@ -36,7 +36,7 @@ async fn workflow_without_its_author_removes_access_and_gives_none_until_it_is_t
     firm.until("/users/bob/role-mappings/realm", |roles| names(roles) == ["trial"]).await.map(drop)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn workflow_outlives_the_client_through_which_a_person_saved_it() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-client").await?;

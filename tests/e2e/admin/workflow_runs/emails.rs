@@ -11,7 +11,7 @@ use super::{Firm, server};
 
 const THROTTLING: &str = "454 Throttling failure: Maximum sending rate exceeded";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invitation_lets_a_new_user_choose_a_password_and_skips_those_who_cannot_use_it() -> Result<()> {
     let keyraft = server().await?;
     let mailbox = Mailbox::start().await?;
@@ -54,7 +54,7 @@ async fn invitation_lets_a_new_user_choose_a_password_and_skips_those_who_cannot
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invitation_with_a_faulty_setting_is_refused_or_reported_and_sends_nothing() -> Result<()> {
     let keyraft = server().await?;
     let mailbox = Mailbox::start().await?;
@@ -82,7 +82,7 @@ async fn invitation_with_a_faulty_setting_is_refused_or_reported_and_sends_nothi
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn throttled_warning_keeps_its_user_enabled_until_it_is_sent_or_a_day_has_passed() -> Result<()> {
     let keyraft = server().await?;
     let mailbox = Mailbox::start().await?;

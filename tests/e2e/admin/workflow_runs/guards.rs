@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{Firm, later, server};
 
-#[tokio::test]
+#[crate::ci_test]
 async fn last_administrator_and_the_clients_of_administration_are_spared() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-lockout").await?;
@@ -41,7 +41,7 @@ async fn last_administrator_and_the_clients_of_administration_are_spared() -> Re
     firm.until("/users/bob", |bob| bob["error"].is_string()).await.map(drop)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn failed_first_step_checks_the_condition_again_unless_it_has_changed_the_user() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-half-done").await?;
@@ -69,7 +69,7 @@ async fn failed_first_step_checks_the_condition_again_unless_it_has_changed_the_
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn workflow_stops_with_its_authors_permissions_until_another_administrator_saves_it() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-author").await?;
@@ -91,7 +91,7 @@ async fn workflow_stops_with_its_authors_permissions_until_another_administrator
     firm.until("/users/ada/role-mappings/realm", |roles| roles[0]["name"] == "trial").await.map(drop)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn workflow_of_an_imported_realm_runs_without_a_user_and_not_for_the_import_itself() -> Result<()> {
     let keyraft = server().await?;
     let mut components = crate::admin::workflow_definitions::components();
@@ -132,7 +132,7 @@ async fn condition_that_names_a_missing_provider_exposes_nobody() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn workflows_that_start_each_other_end_after_ten_runs() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-loop").await?;

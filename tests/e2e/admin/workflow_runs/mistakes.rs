@@ -14,7 +14,7 @@ fn yaml(part: &str) -> String {
     format!("id: w\nname: w\nsteps: [{step}]\n{line}")
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn near_misses_stray_quotes_and_comma_lists_are_refused() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-refused").await?;
@@ -62,7 +62,7 @@ async fn near_misses_stray_quotes_and_comma_lists_are_refused() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn missing_names_and_other_unknown_fields_are_saved_and_reported() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-reported").await?;
@@ -98,7 +98,7 @@ async fn missing_names_and_other_unknown_fields_are_saved_and_reported() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn stored_mistake_acts_on_nobody_even_after_it_is_saved_back() -> Result<()> {
     let keyraft = server().await?;
     for (name, mut config, of_step) in [
@@ -121,7 +121,7 @@ async fn stored_mistake_acts_on_nobody_even_after_it_is_saved_back() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn quoted_parameters_mean_their_text_and_are_stored_as_written() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-quoted").await?;
@@ -164,7 +164,7 @@ async fn imported_workflow_whose_quotes_keycloak_misread_waits_until_it_is_saved
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn missing_group_does_not_hold_up_a_later_removal() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-alumni").await?;
@@ -176,7 +176,7 @@ async fn missing_group_does_not_hold_up_a_later_removal() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn subject_that_is_a_message_key_is_translated() -> Result<()> {
     let keyraft = server().await?;
     let mailbox = Mailbox::start().await?;

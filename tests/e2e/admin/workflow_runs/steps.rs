@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{Firm, names, server};
 
-#[tokio::test]
+#[crate::ci_test]
 async fn steps_change_users_and_clients_and_leave_one_admin_event_for_each_change() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-steps").await?;
@@ -58,7 +58,7 @@ async fn steps_change_users_and_clients_and_leave_one_admin_event_for_each_chang
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn notification_announces_the_next_step_and_keeps_a_users_text_as_text() -> Result<()> {
     let keyraft = server().await?;
     let mailbox = Mailbox::start().await?;
@@ -118,7 +118,7 @@ async fn mail_outage_delays_the_next_step_by_three_attempts() -> Result<()> {
     firm.until("/users/ada", |ada| ada["enabled"] == false).await.map(drop)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_with_an_invalid_profile_is_disabled() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-invalid").await?;
@@ -132,7 +132,7 @@ async fn user_with_an_invalid_profile_is_disabled() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_whose_address_is_another_username_is_disabled() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-conflict").await?;
@@ -146,7 +146,7 @@ async fn user_whose_address_is_another_username_is_disabled() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_with_an_invalid_profile_is_also_disabled_in_active_directory() -> Result<()> {
     let Some(samba) = Samba::start().await? else { return Ok(()) };
     samba.replace(&samba.person("eve")?, "sn", &["Smith (Contractor)"])?;

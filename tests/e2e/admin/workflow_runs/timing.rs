@@ -44,7 +44,7 @@ async fn inactive_user_is_disabled_and_a_sign_in_counts_even_without_its_event()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn negated_role_condition_spares_a_user_who_has_the_role_through_a_group() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-group-role").await?;
@@ -68,7 +68,7 @@ async fn negated_role_condition_spares_a_user_who_has_the_role_through_a_group()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn run_ends_on_its_cancelling_event_or_when_the_condition_fails_after_a_delay() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-cancel").await?;
@@ -96,7 +96,7 @@ async fn run_ends_on_its_cancelling_event_or_when_the_condition_fails_after_a_de
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn schedule_continues_after_its_last_batch() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-batches").await?;
@@ -111,7 +111,7 @@ async fn schedule_continues_after_its_last_batch() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn run_is_delayed_migrated_repeated_and_deactivated() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-steering").await?;

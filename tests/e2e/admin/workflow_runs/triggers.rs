@@ -41,7 +41,7 @@ async fn until_promoted(firm: &Firm<'_>, user: &str) -> Result<()> {
     firm.until(&format!("/users/{user}/groups"), |groups| names(groups).contains(&"admins")).await.map(drop)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn meeting_the_condition_of_a_promotion_needs_the_access_that_it_gives() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-promotion").await?;
@@ -72,7 +72,7 @@ async fn meeting_the_condition_of_a_promotion_needs_the_access_that_it_gives() -
     until_promoted(&firm, "ada").await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_is_protected_while_their_run_has_a_promotion_ahead() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-pending").await?;
@@ -93,7 +93,7 @@ async fn user_is_protected_while_their_run_has_a_promotion_ahead() -> Result<()>
     expect(&firm, &manager(&firm).await?, &cases).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn scim_tokens_trigger_no_promotion() -> Result<()> {
     const ENTERPRISE: &str = "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User";
     let keyraft = server().await?;
@@ -125,7 +125,7 @@ async fn scim_tokens_trigger_no_promotion() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn promotion_that_anybody_could_trigger_is_skipped_unless_the_guard_is_waived() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-open").await?;
@@ -160,7 +160,7 @@ async fn promotion_that_anybody_could_trigger_is_skipped_unless_the_guard_is_wai
     until_promoted(&firm, &firm.0.person("eve").await?.id).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn stored_promotion_keeps_working_until_the_home_page_guards_it() -> Result<()> {
     const WARNING: &str = "The workflow w lends admin access.";
     let keyraft = server().await?;
@@ -202,7 +202,7 @@ async fn fine_grained_permission_counts_as_admin_access_and_a_held_role_does_not
     expect(&firm, &token, &[("PUT /users/bob/groups/staff", json!({}), 403)]).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn limited_administrator_neither_aims_a_workflow_at_a_stronger_user_nor_stops_it() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-leavers").await?;
@@ -241,7 +241,7 @@ async fn limited_administrator_neither_aims_a_workflow_at_a_stronger_user_nor_st
     expect(&firm, &token, &[("DELETE /users/ada/groups/ops", json!({}), 403)]).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn limited_administrator_sends_a_stronger_user_no_invitation_through_a_workflow() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-invite-guard").await?;

@@ -50,7 +50,7 @@ async fn user(realm: &Realm<'_>, name: &str) -> Result<Value> {
     Ok(realm.keyraft().read(&realm.path(&format!("/users?username={name}&exact=true"))).await?[0].take())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn csv_file_is_mapped_checked_and_imported() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -97,7 +97,7 @@ async fn csv_file_is_mapped_checked_and_imported() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn export_is_named_in_the_preview_which_asks_about_a_status_and_offers_missing_groups() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("export", json!({})).await?;
@@ -120,7 +120,7 @@ async fn export_is_named_in_the_preview_which_asks_about_a_status_and_offers_mis
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn csv_export_imports_again() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("csv-again", json!({})).await?;

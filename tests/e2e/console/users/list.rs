@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{Console, MARKUP, each, set_profile};
 use crate::{admin::authorization::delegation::Policies, keyraft, support::shop::Shop};
 
-#[tokio::test]
+#[crate::ci_test]
 async fn list_is_filtered_paged_and_exported() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-user-list", json!({})).await?;
@@ -57,7 +57,7 @@ async fn list_is_filtered_paged_and_exported() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn selected_users_are_previewed_changed_and_reported() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({"bruteForceProtected": true, "failureFactor": 1, "waitIncrementSeconds": 600});
@@ -168,7 +168,7 @@ async fn list_and_overview_show_lockouts_and_second_factors() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn state_filters_show_a_delegated_administrator_only_their_users() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({

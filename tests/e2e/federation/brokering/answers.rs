@@ -55,7 +55,7 @@ async fn broker_answer_is_accepted_once_in_its_browser_from_its_provider() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn broker_state_stays_short_and_a_form_post_needs_no_cookies() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("posted", json!({})).await?;
@@ -85,7 +85,7 @@ async fn broker_state_stays_short_and_a_form_post_needs_no_cookies() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn broker_endpoint_reports_bad_tokens_and_changed_or_dead_providers() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("failures", json!({ "eventsEnabled": true })).await?;
@@ -126,7 +126,7 @@ async fn broker_endpoint_reports_bad_tokens_and_changed_or_dead_providers() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unproven_entra_address_keeps_the_users_own_verification() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("entra-email", json!({})).await?;
@@ -156,7 +156,7 @@ async fn unproven_entra_address_keeps_the_users_own_verification() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn broker_reads_userinfo_in_its_declared_character_set() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("latin", json!({})).await?;

@@ -96,7 +96,7 @@ async fn first_login_creates_the_user_after_reviewing_an_incomplete_profile() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn first_login_stores_no_user_until_every_step_has_passed() -> Result<()> {
     let keyraft = keyraft().await?;
     let flow = "R idp-create-user-if-unique(require.password.update.after.registration=true), \
@@ -127,7 +127,7 @@ async fn first_login_stores_no_user_until_every_step_has_passed() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn first_login_joins_the_providers_organization_with_an_address_of_its_domain() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("first-login-organization", json!({ "organizationsEnabled": true })).await?;

@@ -22,7 +22,7 @@ async fn aliases(broker: &Broker<'_>, tokens: &Reply, query: &str) -> Result<Val
     Ok(list.as_array().into_iter().flatten().map(|one| one["providerAlias"].clone()).collect())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn security_page_links_and_unlinks_an_account() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -91,13 +91,15 @@ async fn account_api_lists_providers_and_keeps_the_last_way_to_sign_in() -> Resu
         call(&broker, &tokens, Method::DELETE, "/upstream"),
         call(&broker, &tokens, Method::DELETE, "/second"),
     )?;
-    assert_eq!((one.status.min(other.status), one.status.max(other.status)), (204, 400));
+    // Removing `upstream` ends the session that came from it, so the later request may already be unauthorized.
+    let statuses = (one.status.min(other.status), one.status.max(other.status));
+    assert!(matches!(statuses, (204, 400 | 401)), "{statuses:?}");
     // The link to the disabled provider remains too, and is no way to sign in.
     assert_eq!(broker.subjects_of(&alice.id).await?, json!(["alice-upstream", "alice-upstream"]));
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn managed_member_can_neither_unlink_nor_link() -> Result<()> {
     let keyraft = keyraft().await?;
     let provider = keyraft_harness::provider::Provider::start().await?;

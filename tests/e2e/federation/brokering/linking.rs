@@ -46,7 +46,7 @@ fn status(back: &Answer) -> Result<String> {
     parameter(&back.url, "kc_action_status")
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn idp_link_links_after_confirmation_and_never_takes_over_a_link() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("linking", json!({ "eventsEnabled": true })).await?;
@@ -84,7 +84,7 @@ async fn idp_link_links_after_confirmation_and_never_takes_over_a_link() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn idp_link_needs_a_provider_a_role_and_a_recent_login() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("link-checks", json!({ "eventsEnabled": true })).await?;
@@ -121,7 +121,7 @@ async fn idp_link_needs_a_provider_a_role_and_a_recent_login() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_alone_links_no_account_that_would_bypass_a_second_factor() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = climbing(&keyraft, 600).await?;

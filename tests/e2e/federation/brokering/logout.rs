@@ -97,7 +97,7 @@ async fn browser_logout_visits_the_provider_after_ending_the_session() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn every_logout_calls_a_provider_with_a_back_channel() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("logout-back", json!({})).await?;
@@ -130,7 +130,7 @@ async fn every_logout_calls_a_provider_with_a_back_channel() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn logout_token_ends_only_the_named_sessions_of_its_provider_once() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("logout-in", json!({ "eventsEnabled": true })).await?;

@@ -39,7 +39,7 @@ impl Broker<'_> {
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn broker_sync_modes_decide_what_a_later_login_changes() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft
@@ -92,7 +92,7 @@ async fn broker_sync_modes_decide_what_a_later_login_changes() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn broker_mapper_that_grants_a_role_wins_over_one_that_removes_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("either", json!({ "roles": { "realm": [{ "name": "boss" }] } })).await?;
@@ -110,7 +110,7 @@ async fn broker_mapper_that_grants_a_role_wins_over_one_that_removes_it() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn broker_templates_name_the_user_and_a_mapper_that_cannot_run_refuses() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("templates", json!({})).await?;
@@ -139,7 +139,7 @@ async fn broker_templates_name_the_user_and_a_mapper_that_cannot_run_refuses() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn broker_mappers_add_session_notes_but_not_those_of_the_server() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("notes", json!({})).await?;
@@ -165,7 +165,7 @@ async fn broker_mappers_add_session_notes_but_not_those_of_the_server() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn broker_mappers_of_the_apple_extension_run_as_the_generic_ones() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("apple-mappers", json!({})).await?;

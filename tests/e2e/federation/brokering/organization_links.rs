@@ -70,7 +70,7 @@ async fn put(keyraft: &Keyraft, path: &str, body: &Value) -> Result<Reply> {
     reply(request.bearer_auth(keyraft.token().await?).json(body)).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn shared_provider_gives_membership_only_within_an_organizations_domains() -> Result<()> {
     let keyraft = keyraft().await?;
     let provider = Provider::start().await?;
@@ -95,7 +95,7 @@ async fn shared_provider_gives_membership_only_within_an_organizations_domains()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn link_without_automatic_membership_admits_nobody_until_it_is_changed() -> Result<()> {
     let keyraft = keyraft().await?;
     let provider = Provider::start().await?;
@@ -125,7 +125,7 @@ async fn link_without_automatic_membership_admits_nobody_until_it_is_changed() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unverified_address_gives_membership_only_once_it_is_verified() -> Result<()> {
     let keyraft = keyraft().await?;
     let provider = Provider::start().await?;
@@ -166,7 +166,7 @@ async fn unverified_address_gives_membership_only_once_it_is_verified() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn domains_show_and_change_the_routing_of_a_link_in_the_older_form() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("older", json!({"organizationsEnabled": true})).await?;

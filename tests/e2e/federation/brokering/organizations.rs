@@ -44,7 +44,7 @@ pub(super) async fn enter(broker: &Broker<'_>, name: &str) -> Result<Answer> {
     submit(&mut agent, &page, &[("username", name)]).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn organization_routes_by_email_domain_and_manages_new_members() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("routing", json!({ "organizationsEnabled": true })).await?;
@@ -86,7 +86,7 @@ async fn organization_routes_by_email_domain_and_manages_new_members() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provider_counts_as_disabled_while_its_organization_is_or_organizations_are() -> Result<()> {
     let keyraft = keyraft().await?;
     for (name, is_enabled, has_organizations) in

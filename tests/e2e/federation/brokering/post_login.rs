@@ -27,7 +27,7 @@ async fn alice_with_otp(broker: &Broker<'_>) -> Result<Person> {
     Ok(alice)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn post_broker_login_flow_asks_for_an_otp_and_its_cookie_cannot_be_replayed() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_for(&keyraft, "R otp, C { R scope, R deny }").await?;
@@ -98,7 +98,7 @@ async fn brokered_login_reaches_a_required_level_only_through_the_post_broker_lo
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn brokered_login_runs_required_actions_and_consent() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("actions", json!({ "eventsEnabled": true })).await?;

@@ -59,7 +59,7 @@ async fn broker_button_signs_a_linked_user_in_with_session_notes_and_event_detai
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn broker_buttons_are_ordered_filtered_and_limited_to_linked_providers_on_reauthentication()
 -> Result<()> {
     let keyraft = keyraft().await?;
@@ -103,7 +103,7 @@ async fn broker_buttons_are_ordered_filtered_and_limited_to_linked_providers_on_
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn default_provider_gets_forwarded_parameters_and_stands_aside_after_an_error() -> Result<()> {
     let keyraft = keyraft().await?;
     let tree = "A cookie, A redirector(defaultProvider=upstream), A { R up }";
@@ -133,7 +133,7 @@ async fn default_provider_gets_forwarded_parameters_and_stands_aside_after_an_er
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn brokered_login_has_the_auth_time_of_the_provider_only_with_pass_max_age() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("auth-time", json!({})).await?;
@@ -152,7 +152,7 @@ async fn brokered_login_has_the_auth_time_of_the_provider_only_with_pass_max_age
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn prompt_none_is_forwarded_only_to_a_provider_that_accepts_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("silent", json!({})).await?;
@@ -179,7 +179,7 @@ async fn prompt_none_is_forwarded_only_to_a_provider_that_accepts_it() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn brokered_login_refuses_disabled_locked_unadmitted_and_other_users() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({
@@ -212,7 +212,7 @@ async fn brokered_login_refuses_disabled_locked_unadmitted_and_other_users() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn error_description_reaches_the_administrator_and_the_page_blames_no_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("described", json!({ "eventsEnabled": true })).await?;

@@ -30,7 +30,7 @@ pub(super) async fn stored(broker: &Broker<'_>, tokens: &Reply) -> Result<Reply>
     reply(request(broker, ALIAS, tokens.text("access_token")?)).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn stored_tokens_need_the_role_and_end_with_their_link() -> Result<()> {
     let keyraft = keyraft().await?;
     let events = json!({ "eventsEnabled": true, "enabledEventTypes": ["IDENTITY_PROVIDER_RETRIEVE_TOKEN"] });
@@ -77,7 +77,7 @@ async fn stored_tokens_need_the_role_and_end_with_their_link() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn linking_does_not_grant_the_read_token_role() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("link-role", json!({})).await?;

@@ -15,7 +15,7 @@ use crate::{
 
 const NEW_PASSWORD: &str = "Another-password-2";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn active_directory_user_signs_in_changes_a_forced_password_and_is_disabled() -> Result<()> {
     let Some(samba) = Samba::start().await? else { return Ok(()) };
     let ada = samba.person("ada")?;
@@ -112,7 +112,7 @@ async fn active_directory_account_is_never_enabled_without_a_password() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn active_directory_runs_keycloaks_settings_and_notices_expired_and_deleted_accounts() -> Result<()> {
     const LONG: &str = "maximiliane.mustermann.of.the.corp@ad.example.test";
     let Some(samba) = Samba::start().await? else { return Ok(()) };

@@ -65,7 +65,7 @@ async fn spnego_requirement(realm: &Realm<'_>) -> Result<Value> {
     Ok(step.context("no auth-spnego")?["requirement"].clone())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn kerberos_ticket_imports_its_user_and_is_accepted_once() -> Result<()> {
     let keyraft = keyraft().await?;
     let tickets = Tickets::new()?;
@@ -92,7 +92,7 @@ async fn kerberos_ticket_imports_its_user_and_is_accepted_once() -> Result<()> {
     event_with(&realm, "/error", "user_disabled").await.map(drop)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn kerberos_principal_never_becomes_another_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let tickets = Tickets::new()?;
@@ -145,7 +145,7 @@ async fn browser_without_a_kerberos_ticket_goes_on_to_the_password() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn required_kerberos_step_takes_only_a_ticket_of_the_signed_in_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let tickets = Tickets::new()?;
@@ -169,7 +169,7 @@ async fn required_kerberos_step_takes_only_a_ticket_of_the_signed_in_user() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn kerberos_ticket_skips_neither_a_second_factor_nor_the_first_profile_page() -> Result<()> {
     let keyraft = keyraft().await?;
     let tickets = Tickets::new()?;
@@ -202,7 +202,7 @@ async fn kerberos_ticket_skips_neither_a_second_factor_nor_the_first_profile_pag
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn kerberos_ticket_finds_its_ldap_entry_by_attribute_or_by_username() -> Result<()> {
     let Some(ldap) = OpenLdap::start().await? else { return Ok(()) };
     let keyraft = keyraft().await?;
@@ -239,7 +239,7 @@ async fn kerberos_ticket_finds_its_ldap_entry_by_attribute_or_by_username() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn directory_outage_refuses_only_the_kerberos_tickets_that_may_be_its_own() -> Result<()> {
     let Some(mut ldap) = OpenLdap::start().await? else { return Ok(()) };
     let keyraft = keyraft().await?;
@@ -267,7 +267,7 @@ async fn directory_outage_refuses_only_the_kerberos_tickets_that_may_be_its_own(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn kerberos_ticket_leaves_a_temporary_lockout_in_place() -> Result<()> {
     let keyraft = keyraft().await?;
     let tickets = Tickets::new()?;
@@ -285,7 +285,7 @@ async fn kerberos_ticket_leaves_a_temporary_lockout_in_place() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn console_tests_the_keytab_of_a_kerberos_provider() -> Result<()> {
     let keyraft = keyraft().await?;
     let tickets = Tickets::new()?;
@@ -305,7 +305,7 @@ async fn console_tests_the_keytab_of_a_kerberos_provider() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn kerberos_ticket_finds_an_entry_behind_a_referral_only_by_attribute() -> Result<()> {
     let (Some(near), Some(far)) = (OpenLdap::start().await?, OpenLdap::start().await?) else { return Ok(()) };
     let base = OpenLdap::PEOPLE;

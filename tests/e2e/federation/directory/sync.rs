@@ -154,7 +154,7 @@ async fn ldap_sync_imports_page_by_page_and_reports_like_keycloak() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn ldap_sync_runs_once_at_a_time_and_outlives_its_request() -> Result<()> {
     let (Some(ldap), keyraft) = (OpenLdap::start().await?, keyraft().await?) else { return Ok(()) };
     people(&ldap, 2)?;
@@ -172,7 +172,7 @@ async fn ldap_sync_runs_once_at_a_time_and_outlives_its_request() -> Result<()> 
     lab.until_users(2).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn ldap_sync_runs_periodically() -> Result<()> {
     let (Some(ldap), keyraft) = (OpenLdap::start().await?, keyraft().await?) else { return Ok(()) };
     people(&ldap, 2)?;

@@ -130,7 +130,7 @@ async fn deleted_entry_ends_forward_authentication_and_tokens_without_a_cache() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unlinked_directory_users_lose_their_ldap_attributes() -> Result<()> {
     let Some((keyraft, ldap)) = start(&["ada", "bob"]).await? else { return Ok(()) };
     let realm = realm(&keyraft, "ldap-unlink", json!({})).await?;

@@ -115,7 +115,7 @@ async fn follows_a_life_cycle(vendor: Vendor, settings: Value, domain: &str) -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_keeps_to_the_standard() -> Result<()> {
     follows_a_life_cycle(Vendor::Standard, json!({"userName": "email"}), "@corp.test").await
 }
@@ -125,7 +125,7 @@ async fn provisioning_keeps_to_the_rules_of_aws() -> Result<()> {
     follows_a_life_cycle(Vendor::Aws, json!({"preset": "aws"}), "").await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_keeps_to_the_rules_of_databricks() -> Result<()> {
     follows_a_life_cycle(
         Vendor::Databricks,
@@ -135,23 +135,23 @@ async fn provisioning_keeps_to_the_rules_of_databricks() -> Result<()> {
     .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_keeps_to_the_rules_of_github() -> Result<()> {
     follows_a_life_cycle(Vendor::GitHub, json!({"preset": "github"}), "").await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_keeps_to_the_rules_of_grafana() -> Result<()> {
     follows_a_life_cycle(Vendor::Grafana, json!({"preset": "grafana"}), "").await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_keeps_to_the_rules_of_zoom() -> Result<()> {
     let settings = json!({"preset": "zoom", "tokenClientId": "app", "tokenAccountId": "acme"});
     follows_a_life_cycle(Vendor::Zoom, settings, "@corp.test").await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_takes_over_no_account_through_an_unverified_address() -> Result<()> {
     let keyraft = keyraft().await?;
     let eve = overridden(person("eve"), &json!({"email": "ceo@corp.test", "emailVerified": false}));
@@ -172,7 +172,7 @@ async fn provisioning_takes_over_no_account_through_an_unverified_address() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_withholds_a_chosen_username_that_is_another_address() -> Result<()> {
     let keyraft = keyraft().await?;
     let eve = overridden(person("eve"), &json!({"username": "ceo@corp.test"}));
@@ -187,7 +187,7 @@ async fn provisioning_withholds_a_chosen_username_that_is_another_address() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_test_fails_when_a_creation_would() -> Result<()> {
     let keyraft = keyraft().await?;
     let bob = overridden(person("bob"), &json!({"lastName": null, "emailVerified": false}));

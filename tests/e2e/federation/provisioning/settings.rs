@@ -14,7 +14,7 @@ use crate::{
     support::shop::{Shop, reply},
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_refuses_invalid_settings_and_keeps_its_secret_from_another_url() -> Result<()> {
     let keyraft = keyraft().await?;
     let it = Sending::new(&keyraft).await?;
@@ -46,7 +46,7 @@ async fn provisioning_refuses_invalid_settings_and_keeps_its_secret_from_another
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_requires_the_right_to_read_all_users_on_every_path() -> Result<()> {
     let keyraft = keyraft().await?;
     let it = Sending::new(&keyraft).await?;
@@ -125,7 +125,7 @@ async fn provisioning_is_applied_exported_and_imported_without_revealing_its_sec
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_is_tested_previewed_enabled_and_removed_in_the_console() -> Result<()> {
     let keyraft = keyraft().await?;
     let it = Sending::new(&keyraft).await?;

@@ -18,7 +18,7 @@ async fn refusals_beyond(it: &Customer<'_>, count: usize) -> Result<()> {
     eventually(async || ready_if!(it.server.account().throttled > count, "too few refusals")).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_keeps_finished_work_and_spends_no_attempt_while_it_is_throttled() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let it = Customer::new(&keyraft, Vendor::Standard, &["ann", "bob", "cyd"].map(person)).await?;

@@ -39,7 +39,7 @@ async fn received_email(it: &Sending<'_>, username: &str) -> Result<Value> {
     Ok(user["email"].clone())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn provisioning_withholds_an_address_that_its_user_typed_until_it_is_verified() -> Result<()> {
     let keyraft = fresh_keyraft().await?;
     let it = Sending::provisioned(&keyraft).await?;

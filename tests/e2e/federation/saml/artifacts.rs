@@ -78,7 +78,7 @@ async fn artifact_is_resolved_once_by_its_client_and_only_a_login_writes() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn authn_request_is_fetched_for_an_artifact_and_needs_a_signature() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("fetched", json!({})).await?;

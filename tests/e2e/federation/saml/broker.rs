@@ -74,7 +74,7 @@ impl<'a> Broker<'a> {
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_request_follows_the_settings_and_its_response_signs_a_linked_user_in() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-broker", json!({ "eventsEnabled": true })).await?;
@@ -137,7 +137,7 @@ async fn saml_request_follows_the_settings_and_its_response_signs_a_linked_user_
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_response_without_cookies_is_posted_again_from_the_server() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-repost", json!({})).await?;
@@ -156,7 +156,7 @@ async fn saml_response_without_cookies_is_posted_again_from_the_server() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_provider_initiates_a_login_to_a_client_once() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-unsolicited", json!({})).await?;
@@ -202,7 +202,7 @@ async fn saml_provider_initiates_a_login_to_a_client_once() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_account_is_linked_to_the_signed_in_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-link", json!({})).await?;
@@ -220,7 +220,7 @@ async fn saml_account_is_linked_to_the_signed_in_user() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_artifact_is_resolved_and_its_answer_must_name_the_request() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-broker-artifact", json!({})).await?;

@@ -90,7 +90,7 @@ async fn browser_logout_visits_the_saml_provider_before_the_initiator() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn every_logout_posts_to_a_saml_provider_with_a_back_channel() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout-up-back", json!({})).await?;
@@ -112,7 +112,7 @@ async fn every_logout_posts_to_a_saml_provider_with_a_back_channel() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_provider_logout_ends_only_its_named_sessions_once() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout-down", json!({ "eventsEnabled": true })).await?;
@@ -149,7 +149,7 @@ async fn saml_provider_logout_ends_only_its_named_sessions_once() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_logout_returns_from_an_openid_connect_provider() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout-up-oidc", json!({})).await?;
@@ -170,7 +170,7 @@ async fn saml_logout_returns_from_an_openid_connect_provider() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_provider_logout_with_a_shared_index_ends_only_the_named_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout-shared", json!({})).await?;

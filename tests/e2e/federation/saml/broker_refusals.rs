@@ -19,7 +19,7 @@ const REQUESTER: &str = "Invalid requester";
 const SIGNATURE: &str = "Invalid signature in response";
 const TIMEOUT: &str = "Login timeout";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn signed_saml_response_is_refused_for_each_fault_and_consumes_nothing() -> Result<()> {
     let keyraft = keyraft().await?;
     let events = json!({ "eventsEnabled": true, "enabledEventTypes": ["IDENTITY_PROVIDER_RESPONSE_ERROR"] });
@@ -59,7 +59,7 @@ async fn signed_saml_response_is_refused_for_each_fault_and_consumes_nothing() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_response_needs_the_signatures_and_encryption_that_the_provider_requires() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-protection", json!({})).await?;
@@ -98,7 +98,7 @@ async fn saml_response_needs_the_signatures_and_encryption_that_the_provider_req
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_assertion_serves_only_its_own_login_and_only_once() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-replay", json!({})).await?;
@@ -153,7 +153,7 @@ async fn failed_saml_status_shows_the_login_page_and_a_timeout_is_retried_once()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_redirect_with_an_encoded_parameter_name_uses_only_the_signed_message() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-encoded-name", json!({})).await?;

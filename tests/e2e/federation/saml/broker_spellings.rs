@@ -8,7 +8,7 @@ use serde_json::json;
 use super::{broker::Broker, logout::sessions};
 use crate::{federation::brokering::event_where, keyraft, login::flow_engine::assert_page};
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_response_in_latin1_with_nameless_attributes_signs_in() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-latin1", json!({})).await?;
@@ -30,7 +30,7 @@ async fn saml_response_in_latin1_with_nameless_attributes_signs_in() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_session_index_of_1024_bytes_signs_in_and_out() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-long-index", json!({})).await?;

@@ -75,7 +75,7 @@ async fn saml_request_survives_a_password_reset_and_emailed_links_lead_back_to_t
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_response_follows_registration_required_actions_and_consent() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-actions", json!({ "registrationAllowed": true })).await?;

@@ -56,7 +56,7 @@ pub(super) fn oidc_logout(realm: &Realm<'_>, id_token: &str) -> Result<String> {
     Ok(Url::parse_with_params(&realm.endpoint("logout"), parameters)?.into())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_logout_ends_the_session_then_visits_each_client_and_answers_last() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout", json!({ "eventsEnabled": true })).await?;
@@ -142,7 +142,7 @@ async fn oidc_logout_visits_saml_clients_only_in_the_sessions_own_browser() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_logout_is_partial_if_a_client_fails_or_cannot_be_visited() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout-partial", json!({ "eventsEnabled": true })).await?;

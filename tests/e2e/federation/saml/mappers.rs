@@ -75,7 +75,7 @@ async fn example(realm: &Realm<'_>, client: &str, query: &str) -> Result<(u16, V
     reply(request).await.map(|reply| (reply.status, reply.body))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_mappers_write_attributes_roles_and_audiences() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-mappers", staffed()).await?;
@@ -140,7 +140,7 @@ async fn saml_mappers_write_attributes_roles_and_audiences() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_roles_are_limited_to_the_scope_of_the_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-role-scope", staffed()).await?;
@@ -177,7 +177,7 @@ async fn saml_roles_are_limited_to_the_scope_of_the_client() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_mappers_write_organizations_with_their_groups_and_roles() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-organizations", json!({ "organizationsEnabled": true })).await?;
@@ -261,7 +261,7 @@ async fn saml_assertion_has_the_lifetimes_and_protection_of_its_client() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_example_response_is_unsigned_and_stores_nothing() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-example", json!({})).await?;
@@ -292,7 +292,7 @@ async fn saml_example_response_is_unsigned_and_stores_nothing() -> Result<()> {
 }
 
 /// The `Name` is Keyraft's own.
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_mapper_with_only_a_friendly_name_sends_its_attribute() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("friendly-names", staffed()).await?;

@@ -62,7 +62,7 @@ async fn accepts(realm: &Realm<'_>, wiki: &ServiceProvider) -> Result<Vec<bool>>
     Ok(accepted)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unsigned_request_is_answered_at_the_service_that_it_selects() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("metadata-services", json!({})).await?;
@@ -115,7 +115,7 @@ async fn both_keys_of_a_rollover_verify_until_the_certificate_is_replaced() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn utf16_metadata_with_only_a_redirect_service_gets_redirects() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("metadata-redirect", json!({})).await?;

@@ -86,7 +86,7 @@ async fn saml_name_id_has_the_requested_or_the_forced_format() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_name_id_that_an_unsigned_request_chose_is_no_unproven_address() -> Result<()> {
     let keyraft = keyraft().await?;
     let (set_by_admin, alice) = imported("alice", json!({}));
@@ -123,7 +123,7 @@ async fn saml_name_id_that_an_unsigned_request_chose_is_no_unproven_address() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_name_id_is_no_username_that_was_chosen_in_a_realm_without_registration() -> Result<()> {
     let keyraft = keyraft().await?;
     let (mut chosen, eve) =
@@ -140,7 +140,7 @@ async fn saml_name_id_is_no_username_that_was_chosen_in_a_realm_without_registra
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_persistent_name_is_imported_or_generated_once_per_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let (moved, bob) =
@@ -184,7 +184,7 @@ async fn saml_persistent_name_is_imported_or_generated_once_per_client() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_persistent_name_of_a_read_only_directory_user_survives_a_sync() -> Result<()> {
     let keyraft = keyraft().await?;
     let Some(ldap) = OpenLdap::start().await?.filter(|_| keyraft.is_own()) else { return Ok(()) };

@@ -26,7 +26,7 @@ async fn create(realm: &Realm<'_>, client: &Value) -> Result<String> {
     Ok(if reply.status == 201 { "ok" } else { reply.text("error_description")? }.to_owned())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_security_profile_refuses_insecure_clients() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-profile", json!({})).await?;

@@ -104,7 +104,7 @@ async fn invalid_authn_request_gets_an_error_page_and_an_event_with_its_reason()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_login_ends_with_an_error_status_without_a_name_or_consent() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("statuses", json!({})).await?;
@@ -134,7 +134,7 @@ async fn saml_login_ends_with_an_error_status_without_a_name_or_consent() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_client_is_checked_again_when_the_login_finishes() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("changes", json!({})).await?;

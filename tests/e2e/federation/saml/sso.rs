@@ -28,7 +28,7 @@ fn context(comparison: &str, class: &str) -> String {
     )
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_response_follows_the_request_and_its_binding() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("bindings", json!({})).await?;
@@ -74,7 +74,7 @@ async fn saml_response_follows_the_request_and_its_binding() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_and_openid_connect_share_a_session_but_not_their_clients() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("both", json!({})).await?;
@@ -144,7 +144,7 @@ async fn idp_initiated_login_finds_its_client_by_the_current_url_name() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn requested_authn_context_steps_up_and_the_minimum_binds_every_login() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = step_up::climbing(&keyraft, 600).await?;
@@ -169,7 +169,7 @@ async fn requested_authn_context_steps_up_and_the_minimum_binds_every_login() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_descriptor_lists_a_new_key_before_it_signs() -> Result<()> {
     let keyraft = keyraft().await?;
     let attributes =
@@ -205,7 +205,7 @@ async fn saml_descriptor_lists_a_new_key_before_it_signs() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_client_certificates_come_from_its_own_entity_in_the_metadata() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("metadata", json!({})).await?;

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::{Scim, audience, client_uuid, grant, op, realm_with};
 use crate::{in_process, support::shop::Shop};
 
-#[tokio::test]
+#[crate::ci_test]
 async fn server_needs_the_feature_and_the_realms_switch() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({})).await?;
@@ -26,7 +26,7 @@ async fn server_needs_the_feature_and_the_realms_switch() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn token_needs_the_realm_a_confidential_client_and_the_audience() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({})).await?;
@@ -67,7 +67,7 @@ async fn admin_roles_decide_on_reads_and_writes() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn fine_grained_permissions_limit_lists_and_writes() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({"adminPermissionsEnabled": true})).await?;
@@ -94,7 +94,7 @@ async fn fine_grained_permissions_limit_lists_and_writes() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn administrators_and_their_groups_are_out_of_reach_even_for_realm_admin() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({})).await?;

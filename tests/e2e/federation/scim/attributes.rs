@@ -45,7 +45,7 @@ async fn annotations_map_standard_and_custom_attributes() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unmapped_attributes_outlast_other_updates_and_are_hidden_from_their_user() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({})).await?;
@@ -72,7 +72,7 @@ async fn unmapped_attributes_outlast_other_updates_and_are_hidden_from_their_use
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn attributes_that_administrators_may_not_view_appear_in_no_response_filter_or_event() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let ada = json!({"id": "ada", "username": "ada", "email": "hidden@example.test", "attributes": {"pin": ["hidden-7"]}});
@@ -96,7 +96,7 @@ async fn attributes_that_administrators_may_not_view_appear_in_no_response_filte
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn searches_filter_page_and_select_attributes() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({})).await?;

@@ -38,7 +38,7 @@ async fn scim_accepts_the_usernames_of_guests_who_can_then_sign_in_and_be_edited
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn scim_finds_a_user_by_the_name_that_their_address_replaced() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({"registrationEmailAsUsername": true, "users": []})).await?;
@@ -73,7 +73,7 @@ async fn scim_finds_a_user_by_the_name_that_their_address_replaced() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn scim_reads_the_forms_of_onelogin_and_authentik() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({})).await?;

@@ -59,7 +59,7 @@ async fn entra_creates_moves_and_removes_a_user() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn entra_maintains_a_group() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({})).await?;
@@ -96,7 +96,7 @@ async fn entra_maintains_a_group() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn okta_updates_users_and_groups_with_put() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({})).await?;

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::{Scim, declare, each, op, realm_with};
 use crate::{in_process, support::shop::Shop};
 
-#[tokio::test]
+#[crate::ci_test]
 async fn deactivation_ends_online_and_offline_sessions_for_good() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({})).await?;
@@ -39,7 +39,7 @@ async fn deactivation_ends_online_and_offline_sessions_for_good() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn routine_update_does_not_lift_a_permanent_lockout() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let lockout = json!({"bruteForceProtected": true, "permanentLockout": true, "failureFactor": 1});
@@ -62,7 +62,7 @@ async fn routine_update_does_not_lift_a_permanent_lockout() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn refused_request_changes_nothing() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({})).await?;
@@ -121,7 +121,7 @@ async fn concurrent_patches_lose_nothing() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn writes_cause_the_admin_events_of_the_admin_api() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({})).await?;

@@ -33,7 +33,7 @@ async fn assert_protected(directory: &Directory<'_>, users: &[&str], groups: &[&
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn token_cannot_change_or_create_the_holder_of_an_admin_role() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let admin = json!({"realm-management": ["query-users"]});
@@ -69,7 +69,7 @@ async fn token_cannot_change_or_create_the_holder_of_an_admin_role() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn token_cannot_change_or_create_the_holder_of_a_fine_grained_permission() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let settings = json!({

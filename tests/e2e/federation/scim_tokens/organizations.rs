@@ -29,7 +29,7 @@ pub(super) fn tenants() -> Value {
     })
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn confined_token_sees_and_changes_only_managed_members() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = scim_realm(&keyraft, "members", tenants()).await?;
@@ -55,7 +55,7 @@ async fn confined_token_sees_and_changes_only_managed_members() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn filter_of_a_realms_token_reveals_no_member_of_an_organizations_group() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = scim_realm(&keyraft, "teams", tenants()).await?;
@@ -99,7 +99,7 @@ async fn confined_token_claims_only_addresses_in_its_own_domains() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn confined_token_sets_no_attribute_that_a_flow_depends_on() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mut settings = tenants();
@@ -116,7 +116,7 @@ async fn confined_token_sets_no_attribute_that_a_flow_depends_on() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn confined_token_reaches_only_the_groups_of_its_organization() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = scim_realm(&keyraft, "groups", tenants()).await?;
@@ -151,7 +151,7 @@ async fn confined_token_reaches_only_the_groups_of_its_organization() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn confined_token_creates_at_most_5000_groups() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mut settings = tenants();
@@ -165,7 +165,7 @@ async fn confined_token_creates_at_most_5000_groups() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn confined_token_stops_with_its_organization() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = scim_realm(&keyraft, "stopping", tenants()).await?;

@@ -11,7 +11,7 @@ use crate::{
     support::shop::{Shop, parameter},
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn flow_refusals_end_the_login_with_their_own_page() -> Result<()> {
     let keyraft = keyraft().await?;
     let cases = [
@@ -32,7 +32,7 @@ async fn flow_refusals_end_the_login_with_their_own_page() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn flow_does_not_let_a_password_replace_a_step_that_is_not_built() -> Result<()> {
     let keyraft = keyraft().await?;
     let tree = "R up, R { A passkeys-authenticator, A otp, A { R otp } }";
@@ -50,7 +50,7 @@ async fn flow_does_not_let_a_password_replace_a_step_that_is_not_built() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn flow_without_a_password_does_not_enrol_and_does_not_reveal_the_account() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[("browserFlow", "R user, R otp")], json!({})).await?;
@@ -68,7 +68,7 @@ async fn flow_without_a_password_does_not_enrol_and_does_not_reveal_the_account(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn try_another_way_switches_only_to_an_offered_step() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[("browserFlow", "R user, R { A otp, A pw }")], json!({})).await?;
@@ -97,7 +97,7 @@ async fn try_another_way_switches_only_to_an_offered_step() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unsupported_default_identity_provider_is_not_replaced_by_the_password_form() -> Result<()> {
     let keyraft = keyraft().await?;
     let tree = "A cookie, A redirector(defaultProvider=corp), A { R up }";
@@ -133,7 +133,7 @@ async fn api_key_ends_with_a_membership_that_the_flow_requires() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn organization_step_requires_membership() -> Result<()> {
     let keyraft = keyraft().await?;
     let tree = "A cookie, A { C { R configured, A organization(requiresUserMembership=true) } }, A { R up }";
@@ -164,7 +164,7 @@ async fn organization_step_requires_membership() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn minimum_acr_refuses_a_login_that_stays_below_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let browser = STEP_UP.replace("R loa2,", "R loa2, R configured,");
@@ -183,7 +183,7 @@ async fn minimum_acr_refuses_a_login_that_stays_below_it() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn essential_acr_is_refused_before_a_required_action() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[("browserFlow", "C { R loa1, R up }")], json!({})).await?;
@@ -199,7 +199,7 @@ async fn essential_acr_is_refused_before_a_required_action() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn flow_prefers_the_credential_that_an_import_lists_first() -> Result<()> {
     let keyraft = keyraft().await?;
     let data = json!({ "subType": "totp", "digits": 6, "period": 30, "algorithm": "HmacSHA1" });

@@ -42,7 +42,7 @@ async fn conditional_otp_is_skipped_by_role_or_header() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn conditional_otp_with_an_invalid_pattern_refuses() -> Result<()> {
     let keyraft = keyraft().await?;
     let tree = "R up, R cotp(forceOtpForHeaderPattern=[;defaultOtpOutcome=skip)";

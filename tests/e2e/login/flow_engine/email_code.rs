@@ -65,7 +65,7 @@ pub(super) fn words(page: &Answer) -> String {
     format!("{} {}", page.status, text.replace(|letter: char| letter.is_ascii_digit(), ""))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn email_code_signs_in_once_and_only_where_it_was_requested() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -101,7 +101,7 @@ async fn email_code_signs_in_once_and_only_where_it_was_requested() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn email_code_guesses_are_limited_per_code_and_per_user_despite_cookie_replay() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -133,7 +133,7 @@ async fn email_code_guesses_are_limited_per_code_and_per_user_despite_cookie_rep
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn email_code_page_does_not_reveal_the_account() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -170,7 +170,7 @@ async fn email_code_page_does_not_reveal_the_account() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn email_code_is_offered_in_place_of_the_password_without_revealing_who_has_one() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -231,7 +231,7 @@ async fn email_code_as_second_factor_is_never_skipped_and_counts_for_brute_force
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn email_code_step_up_sends_nothing_on_get_and_guards_the_address() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -258,7 +258,7 @@ async fn email_code_step_up_sends_nothing_on_get_and_guards_the_address() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn email_code_with_an_invalid_configuration_is_rejected_or_refuses_logins() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;

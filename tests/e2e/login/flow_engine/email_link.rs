@@ -16,7 +16,7 @@ use crate::{keyraft, support::shop::Shop};
 const ELSEWHERE: &str = "only in the browser that asked for it";
 const VOID: &str = "That link is no longer valid";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn email_link_signs_in_only_the_browser_that_requested_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -42,7 +42,7 @@ async fn email_link_signs_in_only_the_browser_that_requested_it() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn email_link_is_void_after_its_use_a_resend_or_a_change_of_the_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;

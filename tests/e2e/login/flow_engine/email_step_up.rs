@@ -13,7 +13,7 @@ use crate::{keyraft, support::shop::Shop};
 const STEP_UP: &str = "A cookie, A { C { R loa1, R up }, C { R loa2, R { A keyraft-email-code, A otp } } }";
 const REFUSED: &str = "Authentication requirements not fulfilled";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_alone_enrols_no_credential_in_place_of_the_email_step() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({

@@ -21,7 +21,7 @@ use crate::{
 
 const RESTRICT: &str = "restrict-client-auth-authenticator";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn extension_restricts_a_client_to_its_role_also_for_single_sign_on_and_direct_grants() -> Result<()> {
     let keyraft = keyraft().await?;
     let browser = format!("R {{ A cookie, A {{ R up }} }}, R {RESTRICT}");
@@ -50,7 +50,7 @@ async fn extension_restricts_a_client_to_its_role_also_for_single_sign_on_and_di
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn extension_step_from_the_admin_api_refuses_with_an_option_that_does_not_run() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[("browserFlow", "R up")], json!({})).await?;
@@ -69,7 +69,7 @@ async fn extension_step_from_the_admin_api_refuses_with_an_option_that_does_not_
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn extension_sends_users_to_the_provider_of_their_domain_and_others_to_the_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let provider = json!({ "alias": "corp", "providerId": "oidc", "enabled": true, "config": {
@@ -114,7 +114,7 @@ async fn extension_discovery_identifies_no_user_for_the_steps_after_it() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn extension_magic_link_asks_for_the_name_and_is_passed_only_by_its_link() -> Result<()> {
     for tree in ["A cookie, A { R ext-magic-form }", "R user, R magic-link-continuation-form"] {
         let keyraft = keyraft().await?;
@@ -133,7 +133,7 @@ async fn extension_magic_link_asks_for_the_name_and_is_passed_only_by_its_link()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn extension_email_codes_follow_their_own_configuration() -> Result<()> {
     for (step, digits, allows_second_guess) in [
         ("ext-email-otp", 6, true),
@@ -159,7 +159,7 @@ async fn extension_email_codes_follow_their_own_configuration() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn extension_email_code_replaces_another_factor_only_for_users_who_enrolled() -> Result<()> {
     for alternatives in ["A otp, A email-authenticator", "A email-conditional-authenticator, A otp"] {
         let keyraft = keyraft().await?;
@@ -191,7 +191,7 @@ async fn extension_email_code_replaces_another_factor_only_for_users_who_enrolle
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn extension_email_step_is_no_credential_for_a_condition() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -205,7 +205,7 @@ async fn extension_email_step_is_no_credential_for_a_condition() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn extension_trusted_device_skips_the_second_factor_in_that_browser() -> Result<()> {
     let keyraft = keyraft().await?;
     let tree = "R up, C { R trusted-device-condition(negate=true), R configured-credential-condition(auth=webauthn##otp), \
@@ -227,7 +227,7 @@ async fn extension_trusted_device_skips_the_second_factor_in_that_browser() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn extension_event_listener_posts_bare_events_with_its_signature() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let receiver = Recorder::start(|_| (StatusCode::OK, json!({}))).await?;

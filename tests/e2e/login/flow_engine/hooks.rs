@@ -48,7 +48,7 @@ pub(super) async fn last_error(realm: &Realm<'_>) -> Result<Value> {
     Ok(realm.keyraft().read(&realm.path("/events?type=LOGIN_ERROR&type=REGISTER_ERROR")).await?[0].take())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn login_hook_decides_a_login_and_each_single_sign_on() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, mock) = hooked(&keyraft, &[BROWSER]).await?;
@@ -78,7 +78,7 @@ async fn login_hook_decides_a_login_and_each_single_sign_on() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn login_hook_without_a_valid_answer_refuses() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, mock) = hooked(&keyraft, &[BROWSER, DIRECT]).await?;
@@ -104,7 +104,7 @@ async fn login_hook_without_a_valid_answer_refuses() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn hook_in_use_cannot_be_deleted_and_one_of_another_kind_refuses() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, mock) = hooked(&keyraft, &[BROWSER]).await?;
@@ -122,7 +122,7 @@ async fn hook_in_use_cannot_be_deleted_and_one_of_another_kind_refuses() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn login_hook_is_no_credential_and_hears_only_of_admitted_users() -> Result<()> {
     let restricted = json!({"attributes": {"keyraft.access.realm-roles": "staff"}});
     for (tree, client) in [
@@ -142,7 +142,7 @@ async fn login_hook_is_no_credential_and_hears_only_of_admitted_users() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn login_hook_is_asked_again_before_a_reset_changes_the_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -164,7 +164,7 @@ async fn login_hook_is_asked_again_before_a_reset_changes_the_password() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn login_hook_decides_a_first_and_a_later_brokered_login() -> Result<()> {
     let keyraft = keyraft().await?;
     let flows = [
@@ -188,7 +188,7 @@ async fn login_hook_decides_a_first_and_a_later_brokered_login() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registration_hook_shows_its_errors_as_text_before_the_user_exists() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, mock) = hooked(&keyraft, &[REGISTRATION]).await?;

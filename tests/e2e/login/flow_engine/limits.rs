@@ -15,7 +15,7 @@ async fn grant(shop: &Shop<'_>, person: &Person) -> Result<Reply> {
         .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn session_limits_deny_a_new_session_per_client_and_per_realm() -> Result<()> {
     let keyraft = keyraft().await?;
     let limit = "R user-session-limits(userRealmLimit=2;userClientLimit=1;behavior=Deny_new_session)";
@@ -39,7 +39,7 @@ async fn session_limits_deny_a_new_session_per_client_and_per_realm() -> Result<
     first.sign_in(&a.authorize(&[("prompt", "login")])?, &alice).await.map(drop)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn session_limits_end_the_oldest_session_only_when_the_login_succeeds() -> Result<()> {
     let keyraft = keyraft().await?;
     let limit = "R user-session-limits(userRealmLimit=1;behavior=Terminate_oldest_session)";

@@ -16,7 +16,7 @@ fn flow(condition: &str) -> String {
     )
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn membership_is_required_of_brokered_logins_single_sign_on_and_registrations() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({ "organizationsEnabled": true, "registrationAllowed": true });

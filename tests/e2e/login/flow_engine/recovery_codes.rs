@@ -52,7 +52,7 @@ fn shown_codes(page: &Answer) -> Result<Vec<String>> {
     Ok(field(page, "generatedRecoveryAuthnCodes")?.split(',').map(str::to_owned).collect())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn recovery_codes_work_in_order_and_the_last_forces_a_new_set() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[("browserFlow", FLOW)], json!({})).await?;
@@ -81,7 +81,7 @@ async fn recovery_codes_work_in_order_and_the_last_forces_a_new_set() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn recovery_codes_are_chosen_by_the_server_and_never_shown_twice() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[("browserFlow", FLOW)], json!({})).await?;
@@ -111,7 +111,7 @@ async fn recovery_codes_are_chosen_by_the_server_and_never_shown_twice() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn wrong_recovery_codes_lock_the_user_out_and_reveal_no_account() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings =
@@ -179,7 +179,7 @@ async fn weak_client<'a>(realm: &'a Realm<'a>) -> Result<Shop<'a>> {
     Shop::open_with(realm, "kiosk", overrides).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_alone_cannot_generate_recovery_codes_that_replace_an_otp() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = with_weak_flow(&keyraft, LEVELS).await?;
@@ -192,7 +192,7 @@ async fn password_alone_cannot_generate_recovery_codes_that_replace_an_otp() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_alone_cannot_enrol_an_otp_that_replaces_an_emailed_code() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm =
@@ -206,7 +206,7 @@ async fn password_alone_cannot_enrol_an_otp_that_replaces_an_emailed_code() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn step_up_with_a_recovery_code_allows_a_new_otp() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = with_weak_flow(&keyraft, LEVELS).await?;
@@ -223,7 +223,7 @@ async fn step_up_with_a_recovery_code_allows_a_new_otp() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn required_recovery_codes_wait_for_the_second_factor() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = with_weak_flow(&keyraft, LEVELS).await?;

@@ -68,7 +68,7 @@ async fn registration_flow_enrols_a_required_otp() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registration_gives_no_code_below_the_clients_minimum_acr() -> Result<()> {
     let keyraft = keyraft().await?;
     let flows = [("browserFlow", STEP_UP), ("registrationFlow", "R form")];
@@ -79,7 +79,7 @@ async fn registration_gives_no_code_below_the_clients_minimum_acr() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registration_with_verification_gives_the_account_to_whoever_confirms() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -106,7 +106,7 @@ async fn registration_with_verification_gives_the_account_to_whoever_confirms() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registration_verifies_the_email_before_any_credential_is_set() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -130,7 +130,7 @@ async fn registration_verifies_the_email_before_any_credential_is_set() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registration_form_keeps_the_password_field_if_configured() -> Result<()> {
     let keyraft = keyraft().await?;
     let tree = "R form+registration-password-action(always_set_password_on_register_form=true)";
@@ -144,7 +144,7 @@ async fn registration_form_keeps_the_password_field_if_configured() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registration_is_not_verified_by_the_link_of_another_account() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -168,7 +168,7 @@ async fn registration_is_not_verified_by_the_link_of_another_account() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registration_that_was_turned_off_is_closed_at_every_endpoint() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[], json!({ "registrationAllowed": true })).await?;

@@ -29,7 +29,7 @@ async fn reset(agent: &mut Agent, url: &str, mailbox: &Mailbox) -> Result<Answer
     submit(agent, &page, &[("password-new", NEW_PASSWORD), ("password-confirm", NEW_PASSWORD)]).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_with_force_login_ends_without_a_session() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -45,7 +45,7 @@ async fn reset_with_force_login_ends_without_a_session() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_leads_to_the_step_up_that_the_client_requires() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -69,7 +69,7 @@ async fn reset_leads_to_the_step_up_that_the_client_requires() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_link_that_only_signs_in_works_once() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -84,7 +84,7 @@ async fn reset_link_that_only_signs_in_works_once() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_otp_removes_old_devices_when_the_new_one_is_saved() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -139,7 +139,7 @@ async fn reset_and_registration_give_no_code_to_a_user_whom_the_browser_flow_den
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_signs_in_a_user_whom_the_browser_flow_does_not_deny() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -158,7 +158,7 @@ async fn reset_signs_in_a_user_whom_the_browser_flow_does_not_deny() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_is_no_way_round_the_session_limit_of_the_browser_flow() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {

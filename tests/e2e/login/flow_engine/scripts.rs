@@ -26,7 +26,7 @@ async fn deploy(body: &str) -> Result<Keyraft> {
     Scripts::new().authenticator("a.js", &source).start().await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn script_authenticator_admits_only_by_success_and_its_event_names_the_failure() -> Result<()> {
     let keyraft = deploy(
         "if (user.username == 'throws') { context.success(); missing(); }
@@ -62,7 +62,7 @@ async fn script_authenticator_admits_only_by_success_and_its_event_names_the_fai
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn script_authenticator_changes_the_user_once_and_its_notes_reach_the_token() -> Result<()> {
     let keyraft = deploy(
         "var runs = (user.getFirstAttribute('runs') || '') + 'x';
@@ -99,7 +99,7 @@ async fn script_authenticator_changes_the_user_once_and_its_notes_reach_the_toke
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn script_verdict_does_not_carry_over_to_another_request() -> Result<()> {
     let keyraft = deploy(
         "if (authenticationSession.getClientNote('client_request_param_tenant') == 'open') context.success();
@@ -121,7 +121,7 @@ async fn script_verdict_does_not_carry_over_to_another_request() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn script_authenticator_is_no_credential_and_runs_only_from_a_deployed_file() -> Result<()> {
     let keyraft = deploy("if (user) context.success(); else context.failure(Errors.UNKNOWN_USER);").await?;
     for (tree, is_admitted) in [

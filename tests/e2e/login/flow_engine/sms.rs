@@ -55,7 +55,7 @@ async fn enter_code(agent: &mut Agent, page: &Answer, gateway: &Gateway) -> Resu
     post(agent, page, "code", &gateway.last("code")?).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sms_number_is_stored_only_with_the_code_that_was_sent_to_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, gateway) = realm(&keyraft, REQUIRED, json!({})).await?;
@@ -112,7 +112,7 @@ async fn sms_code_signs_in_once_and_only_where_it_was_requested() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sms_text_is_in_the_users_language() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({ "displayName": "A & B", "internationalizationEnabled": true, "supportedLocales": ["en", "de"], "defaultLocale": "en" });
@@ -127,7 +127,7 @@ async fn sms_text_is_in_the_users_language() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sms_that_cannot_be_sent_refuses_the_login_and_names_the_cause() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, gateway) = realm(&keyraft, OPTIONAL, json!({})).await?;
@@ -153,7 +153,7 @@ async fn sms_that_cannot_be_sent_refuses_the_login_and_names_the_cause() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sms_is_not_sent_after_only_a_username_and_reveals_no_account() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, gateway) = realm(&keyraft, "R user, R keyraft-sms-code", json!({})).await?;
@@ -171,7 +171,7 @@ async fn sms_is_not_sent_after_only_a_username_and_reveals_no_account() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sms_settings_are_validated() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, _gateway) = realm(&keyraft, REQUIRED, json!({})).await?;
@@ -185,7 +185,7 @@ async fn sms_settings_are_validated() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sms_number_is_shown_replaced_and_removed_on_the_account_page() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, gateway) = realm(&keyraft, OPTIONAL, json!({})).await?;

@@ -58,7 +58,7 @@ async fn held(realm: &Realm<'_>, person: &Person, kind: &str) -> Result<Vec<(Str
         .collect())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn trusted_device_skips_the_second_factor_of_its_users_only() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {

@@ -62,7 +62,7 @@ pub(super) async fn grant(shop: &Shop<'_>, name: &str, password: &str) -> Result
     shop.token(&[("grant_type", "password"), ("username", name), ("password", password)]).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_store_moves_a_user_once_and_is_not_asked_about_local_users() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("store", json!({})).await?;
@@ -87,7 +87,7 @@ async fn user_store_moves_a_user_once_and_is_not_asked_about_local_users() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_store_login_goes_on_to_the_second_factor_and_a_new_password() -> Result<()> {
     let secret = base32(b"it is twenty chars..");
     for tree in ["R up, R otp", "R user, R pw, R otp"] {
@@ -127,7 +127,7 @@ async fn stored_otp_whose_secret_is_a_placeholder_never_verifies() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_store_outage_is_no_failure_but_wrong_passwords_lock_out() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({
@@ -166,7 +166,7 @@ async fn user_store_outage_is_no_failure_but_wrong_passwords_lock_out() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_store_answer_triggers_no_workflow_that_gives_admin_access() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("store", json!({ "groups": [{ "name": "it" }] })).await?;
@@ -191,7 +191,7 @@ async fn user_store_answer_triggers_no_workflow_that_gives_admin_access() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_store_answer_takes_no_account_and_grants_no_admin_role() -> Result<()> {
     let keyraft = keyraft().await?;
     let admins = json!({ "name": "admins", "clientRoles": { "realm-management": ["view-users"] }, "subGroups": [{ "name": "night" }] });
@@ -224,7 +224,7 @@ async fn user_store_answer_takes_no_account_and_grants_no_admin_role() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_store_copy_follows_the_store_until_a_reset_sets_its_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -270,7 +270,7 @@ fn rest_store(request: &Request<String>) -> (StatusCode, Value) {
     (status, account(&json!({})))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_store_speaks_the_rest_contract_for_a_user_whom_keycloak_linked() -> Result<()> {
     let keyraft = keyraft().await?;
     let store = Recorder::start(rest_store).await?;
@@ -304,7 +304,7 @@ async fn user_store_speaks_the_rest_contract_for_a_user_whom_keycloak_linked() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_store_grants_a_role_that_several_clients_have_only_for_the_first_by_client_id() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({
@@ -322,7 +322,7 @@ async fn user_store_grants_a_role_that_several_clients_have_only_for_the_first_b
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_store_admits_concurrent_first_logins_of_one_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("store", json!({})).await?;
@@ -339,7 +339,7 @@ async fn user_store_admits_concurrent_first_logins_of_one_user() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_store_that_the_console_creates_moves_a_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("store", json!({})).await?;

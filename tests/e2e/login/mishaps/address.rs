@@ -20,7 +20,7 @@ async fn address_of(realm: &Realm<'_>, person: &Person) -> Result<(Value, Value)
     Ok((user["email"].clone(), user["emailVerified"].clone()))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn old_address_works_until_the_new_one_is_confirmed_and_is_then_told() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -54,7 +54,7 @@ async fn old_address_works_until_the_new_one_is_confirmed_and_is_then_told() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn link_to_a_mistyped_address_is_void_once_the_user_corrects_or_discards_it() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -82,7 +82,7 @@ async fn link_to_a_mistyped_address_is_void_once_the_user_corrects_or_discards_i
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn profile_form_of_a_login_keeps_the_verified_address_and_goes_on() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -117,7 +117,7 @@ async fn admin_api_changes_an_address_at_once() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn incomplete_profile_opens_without_errors() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("incomplete", json!({})).await?;
@@ -134,7 +134,7 @@ async fn incomplete_profile_opens_without_errors() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn new_password_voids_the_address_that_an_intruder_entered() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;

@@ -62,7 +62,7 @@ async fn use_recovery_code(agent: &mut Agent, page: &Answer, code: &str) -> Resu
     submit(agent, &page, &[("recoveryCodeInput", code)]).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_with_a_recovery_code_removes_the_lost_app_and_needs_no_new_one() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -108,7 +108,7 @@ async fn app_that_replaces_the_lost_one_is_asked_for_before_the_codes() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn mailbox_alone_neither_removes_an_app_nor_skips_the_new_one() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -131,7 +131,7 @@ async fn mailbox_alone_neither_removes_an_app_nor_skips_the_new_one() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn factor_page_says_whom_to_ask_and_names_apps_by_their_date() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("lost", json!({})).await?;
@@ -147,7 +147,7 @@ async fn factor_page_says_whom_to_ask_and_names_apps_by_their_date() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn codes_come_with_the_first_passkey_and_replace_it_in_a_reset() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;

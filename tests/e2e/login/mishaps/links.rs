@@ -140,7 +140,7 @@ fn assert_says(link: Link, page: &Answer, status: u16, texts: [&str; 2]) {
     assert!(page.status == status && has_texts, "{link:?}: {} {}", page.status, page.body);
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn late_link_says_so_and_names_the_way_to_a_new_one() -> Result<()> {
     const EXPIRED: &str = "The link has expired.";
     let keyraft = in_process(&[]).await?;
@@ -175,7 +175,7 @@ async fn late_link_says_so_and_names_the_way_to_a_new_one() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn link_works_in_another_browser_and_says_when_it_is_used_twice() -> Result<()> {
     const USED: &str = "The link was already used";
     const SIGN_IN_OR_ASK: &str = "sign in. Otherwise ask the person who sent it";
@@ -203,7 +203,7 @@ async fn link_works_in_another_browser_and_says_when_it_is_used_twice() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn link_that_was_cut_off_says_how_to_copy_it() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -221,7 +221,7 @@ async fn link_that_was_cut_off_says_how_to_copy_it() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn link_of_an_account_that_changed_names_the_change() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -274,7 +274,7 @@ async fn invitation_whose_address_got_an_account_makes_that_user_a_member() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn late_reset_link_opens_the_form_again_in_the_browser_that_asked_for_it() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;

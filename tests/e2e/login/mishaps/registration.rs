@@ -43,7 +43,7 @@ async fn follow(shop: &Shop<'_>, link: &str) -> Result<(Agent, Answer)> {
     Ok((agent, page))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn late_verification_link_sends_a_new_one_and_does_nothing_else() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -65,7 +65,7 @@ async fn late_verification_link_sends_a_new_one_and_does_nothing_else() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn verification_link_sends_a_password_link_only_while_there_is_no_password() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -94,7 +94,7 @@ async fn verification_link_sends_a_password_link_only_while_there_is_no_password
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn mistyped_address_is_corrected_and_its_link_is_void() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -131,7 +131,7 @@ async fn address_that_an_administrator_entered_is_theirs_to_correct() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn second_registration_of_a_name_says_how_to_go_on() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -145,7 +145,7 @@ async fn second_registration_of_a_name_says_how_to_go_on() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn wrong_address_deletes_no_account_that_has_a_password() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;

@@ -46,7 +46,7 @@ fn cancel(page: &Answer) -> Result<Form> {
     Ok(WebAuthnPage::of(page)?.form(vec![("cancel-aia", "true".to_owned())]))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registered_passkey_signs_in_and_has_keycloaks_stored_form() -> Result<()> {
     let keyraft = keyraft().await?;
     let mut settings = with_passkeys();
@@ -88,7 +88,7 @@ async fn registered_passkey_signs_in_and_has_keycloaks_stored_form() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn passkey_registration_is_refused_for_each_fault() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("refusals", with_passkeys()).await?;
@@ -123,7 +123,7 @@ async fn passkey_registration_is_refused_for_each_fault() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn required_step_enrols_a_key_whose_id_gives_no_access_to_its_other_holder() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[("browserFlow", "R up, R webauthn")], json!({})).await?;
@@ -167,7 +167,7 @@ async fn action_link_registers_one_passkey() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn passkey_is_offered_only_if_the_realm_asks_and_until_it_is_declined() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("offer", with_passkeys()).await?;
@@ -198,7 +198,7 @@ async fn passkey_is_offered_only_if_the_realm_asks_and_until_it_is_declined() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn passkey_is_not_offered_below_the_level_that_the_users_security_key_guards() -> Result<()> {
     let keyraft = keyraft().await?;
     let mut settings = with_passkeys();

@@ -43,7 +43,7 @@ async fn security_key_is_required_after_the_password_and_must_be_the_users_own()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn webauthn_page_does_not_reveal_whether_a_username_exists() -> Result<()> {
     let keyraft = keyraft().await?;
     for (step, kind) in [("webauthn", SECOND_FACTOR), ("webauthn-authenticator-passwordless", PASSKEY)] {

@@ -18,7 +18,7 @@ use crate::{
 
 const ERROR: &str = "LOGIN_ERROR";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn passkey_signs_in_without_the_second_factor_only_if_enabled() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("passkeys", with_passkeys()).await?;
@@ -91,7 +91,7 @@ async fn passkey_assertion_is_refused_for_each_fault() -> Result<()> {
     assert_refused(&shop, &answer, "Account is disabled", (ERROR, "user_disabled")).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn passkey_challenge_is_accepted_once_and_the_counter_must_grow() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("counters", with_passkeys()).await?;
@@ -120,7 +120,7 @@ async fn passkey_challenge_is_accepted_once_and_the_counter_must_grow() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn passkey_must_belong_to_the_named_user_and_be_a_passkey() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("owners", with_passkeys()).await?;
@@ -146,7 +146,7 @@ async fn passkey_must_belong_to_the_named_user_and_be_a_passkey() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn passkey_on_either_page_of_a_two_step_login_needs_no_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[("browserFlow", "R user, R pw")], with_passkeys()).await?;
@@ -169,7 +169,7 @@ async fn passkey_on_either_page_of_a_two_step_login_needs_no_password() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn passwordless_step_identifies_the_user_by_the_passkey() -> Result<()> {
     let keyraft = keyraft().await?;
     let flow = [("browserFlow", "R webauthn-authenticator-passwordless")];
@@ -186,7 +186,7 @@ async fn passwordless_step_identifies_the_user_by_the_passkey() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn passkey_leaves_the_count_of_wrong_passwords_also_when_it_approves_a_device() -> Result<()> {
     let keyraft = keyraft().await?;
     let mut settings = with_passkeys();
@@ -212,7 +212,7 @@ async fn passkey_leaves_the_count_of_wrong_passwords_also_when_it_approves_a_dev
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn passkey_is_two_factors_only_with_user_verification() -> Result<()> {
     const USER_VERIFIED: u8 = 0x04;
     let keyraft = crate::in_process(&[]).await?;

@@ -49,7 +49,7 @@ async fn password_grant_refuses_a_user_whom_a_flow_in_use_asks_for_an_email_as_s
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_grant_refuses_a_user_with_a_security_key_after_the_home_pages_remedy() -> Result<()> {
     const WARNING: &str = "can skip a user's security key";
     const FLOW: &str =

@@ -20,7 +20,7 @@ use crate::{
 const WITH_SMS: (&str, &str) =
     ("browserFlow", "A cookie, A redirector, A { R up, C { R configured, A otp, A keyraft-sms-code } }");
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_grant_refuses_a_user_whom_a_flow_in_use_asks_for_an_sms() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[WITH_SMS], json!({})).await?;
@@ -51,7 +51,7 @@ async fn password_grant_refuses_a_user_whom_a_flow_in_use_asks_for_an_sms() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn linking_by_password_asks_for_the_sms_that_the_browser_flow_asks_for() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[WITH_SMS], json!({})).await?;
@@ -75,7 +75,7 @@ async fn linking_by_password_asks_for_the_sms_that_the_browser_flow_asks_for() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_reset_asks_for_an_enrolled_factor_after_the_home_pages_remedy() -> Result<()> {
     const WARNING: &str = "can skip a user's second factor";
     let keyraft = keyraft().await?;

@@ -22,7 +22,7 @@ async fn realm<'a>(keyraft: &'a Keyraft, flows: &[(&str, &str)]) -> Result<(Real
     Ok((realm_with(keyraft, flows, settings).await?, mailbox))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn first_enrolment_waits_for_the_link_in_the_same_browser() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, mailbox) = realm(&keyraft, &[]).await?;
@@ -43,7 +43,7 @@ async fn first_enrolment_waits_for_the_link_in_the_same_browser() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn first_enrolment_needs_the_link_whoever_asks_for_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, mailbox) = realm(&keyraft, &[("dockerAuthenticationFlow", "R up, R otp")]).await?;
@@ -84,7 +84,7 @@ async fn first_enrolment_from_a_session_sends_the_link_on_request() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn first_enrolment_link_is_not_diverted_to_a_new_address() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, _mailbox) = realm(&keyraft, &[]).await?;
@@ -108,7 +108,7 @@ async fn first_enrolment_link_is_not_diverted_to_a_new_address() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn first_enrolment_link_also_precedes_linking_by_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let tree = "A idp-create-user-if-unique, A { R idp-confirm-link, R idp-username-password-form }";

@@ -38,7 +38,7 @@ async fn a_password_grant_cannot_change_an_address_that_is_a_second_factor() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_enforced_flow_guards_its_factor_and_applies_to_devices_and_saml() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let flows = [PASSWORD_ONLY[0], PASSWORD_ONLY[1], ("dockerAuthenticationFlow", "R up, R otp")];
@@ -77,7 +77,7 @@ async fn an_enforced_flow_guards_its_factor_and_applies_to_devices_and_saml() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn one_possession_sets_no_password_that_would_be_its_second_factor() -> Result<()> {
     let mailbox = Mailbox::start().await?;
     // Alice has an OTP and a password. The login asks for the first that it has not seen.
@@ -103,7 +103,7 @@ async fn one_possession_sets_no_password_that_would_be_its_second_factor() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_account_pages_run_their_own_flow_after_a_login_to_another_client() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let levels = "A cookie, A { C { R loa1, R up }, C { R loa2, R otp } }";

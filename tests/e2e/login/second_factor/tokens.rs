@@ -27,7 +27,7 @@ fn mapper(kind: &str, mut config: Value) -> Value {
     json!({ "protocolMappers": [{ "name": kind, "protocol": "openid-connect", "protocolMapper": kind, "config": config }] })
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn guarded_clients_roles_and_audience_wait_for_the_sessions_second_factor() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &PASSWORD_ONLY, json!({})).await?;
@@ -58,7 +58,7 @@ fn guarded() -> Value {
     json!({ "attributes": { REQUIRED: "everybody", GUARD: "true" } })
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn guarded_client_keeps_out_of_assertions_and_proxy_headers_until_the_second_factor() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &PASSWORD_ONLY, json!({})).await?;
@@ -101,7 +101,7 @@ async fn guarded_client_keeps_out_of_assertions_and_proxy_headers_until_the_seco
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn guarded_client_is_withheld_as_soon_as_it_takes_the_name_of_an_audience() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[], json!({})).await?;

@@ -41,7 +41,7 @@ async fn login_after(shop: &Shop<'_>, person: &Person, wrong: usize) -> Result<b
     Ok(has_code(&submit(&mut agent, &page, &[("otp", &code_now(&person.otp_secret))]).await?))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn wrong_otps_are_limited_per_user_across_logins_and_grants_for_an_hour() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, &[], json!({})).await?;
@@ -62,7 +62,7 @@ async fn wrong_otps_are_limited_per_user_across_logins_and_grants_for_an_hour() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn wrong_otps_in_parallel_are_all_counted() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[("directGrantFlow", "R dg-user, R dg-otp")], json!({})).await?;
@@ -80,7 +80,7 @@ async fn wrong_otps_in_parallel_are_all_counted() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn wrong_otps_count_only_after_the_right_password_and_if_one_was_entered() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[], json!({})).await?;
@@ -96,7 +96,7 @@ async fn wrong_otps_count_only_after_the_right_password_and_if_one_was_entered()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn otp_that_is_sent_again_is_refused_but_not_counted() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("retried", json!({})).await?;
@@ -142,7 +142,7 @@ async fn limit_on_wrong_otps_causes_no_lockout_and_an_administrator_lifts_it() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_at_the_limit_is_told_to_wait_and_can_be_unlocked_without_brute_force_detection() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = realm_with(&keyraft, &[], json!({})).await?;

@@ -36,7 +36,7 @@ fn refusal<T>(result: Result<T>) -> String {
     result.err().map_or_else(|| "accepted".to_owned(), |error| error.to_string())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_branding_lies_over_the_realms_on_every_kind_of_page() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("branded", json!({})).await?;
@@ -116,7 +116,7 @@ async fn any_colour_is_accepted_and_the_scheme_can_be_fixed() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn legal_links_stand_below_login_and_account_pages_and_a_clients_own_replace_them() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("legal", json!({})).await?;
@@ -137,7 +137,7 @@ async fn legal_links_stand_below_login_and_account_pages_and_a_clients_own_repla
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn launcher_shows_uploaded_and_linked_logos() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("launcher", json!({})).await?;
@@ -164,7 +164,7 @@ async fn launcher_shows_uploaded_and_linked_logos() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invalid_branding_and_images_are_refused_wherever_they_are_written() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("unbranded", json!({})).await?;
@@ -213,7 +213,7 @@ async fn invalid_branding_and_images_are_refused_wherever_they_are_written() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn images_travel_in_an_export_and_stay_out_of_the_realm_and_its_events() -> Result<()> {
     let keyraft = keyraft().await?;
     let events = json!({"adminEventsEnabled": true, "adminEventsDetailsEnabled": true});

@@ -38,7 +38,7 @@ fn shorten_urls(value: &mut Value, server: &str) {
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn contexts_have_keycloaks_values_except_for_the_listed_differences() -> Result<()> {
     let tour = Tour::start().await?;
     let mut expected: Recording = tour.fixture("keycloak.json")?;
@@ -64,7 +64,7 @@ async fn contexts_have_keycloaks_values_except_for_the_listed_differences() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn no_context_holds_a_planted_secret() -> Result<()> {
     let tour = Tour::start().await?;
     let Unrecorded { setup, visits } = tour.fixture("unrecorded.json")?;
@@ -82,7 +82,7 @@ async fn no_context_holds_a_planted_secret() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn every_page_id_is_documented() -> Result<()> {
     let documented = documented_pages()?;
     let mut ids = Vec::new();
@@ -118,7 +118,7 @@ async fn context_does_not_tell_a_user_from_an_unknown_username() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn link_to_the_form_url_asks_for_another_email() -> Result<()> {
     let tour = Tour::start().await?;
     let mut linking = tour.login("shop").await?;
@@ -143,7 +143,7 @@ async fn link_to_the_form_url_asks_for_another_email() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn link_to_the_form_url_confirms_no_deletion() -> Result<()> {
     let tour = Tour::start().await?;
     let mut visitor = tour.login("shop&kc_action=delete_account").await?;
@@ -157,7 +157,7 @@ async fn link_to_the_form_url_confirms_no_deletion() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unticking_every_option_clears_the_attribute() -> Result<()> {
     let tour = Tour::start().await?;
     let mut visitor = tour.login("shop&kc_action=UPDATE_PROFILE").await?;
@@ -171,7 +171,7 @@ async fn unticking_every_option_clears_the_attribute() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invited_user_registers_without_posting_the_disabled_email_field() -> Result<()> {
     let tour = Tour::start().await?;
     let settings = json!({ "loginTheme": "sample", "organizationsEnabled": true, "smtpServer": tour.mailbox.settings() });

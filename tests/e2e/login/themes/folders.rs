@@ -80,7 +80,7 @@ async fn example_theme_rebrands_login_account_and_email() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn keycloak_theme_gives_messages_and_images_and_the_log_names_the_rest() -> Result<()> {
     let home = Folder::new()?;
     // Laid out like the mount of a ConfigMap.

@@ -88,7 +88,7 @@ impl Themes {
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn freemarker_runs_only_with_the_parents_and_only_for_themes_written_for_it() -> Result<()> {
     let files = [
         ("acme/login/theme.properties", "parent=keycloak\nstyles=css/login.css node_modules/kit/kit.css"),
@@ -120,7 +120,7 @@ async fn freemarker_runs_only_with_the_parents_and_only_for_themes_written_for_i
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn freemarker_keeps_the_text_of_users_and_administrators_from_becoming_markup() -> Result<()> {
     let profile = r#"<#list profile.attributes as a><i <#list a.html5DataAnnotations as k, v>data-${k}="${v}"</#list>>
         ${advancedMsg(a.displayName)?no_esc}</i></#list><a href="${msg('help')}" title="${msg('tip')?no_esc}"></a>"#;
@@ -167,7 +167,7 @@ async fn freemarker_keeps_the_text_of_users_and_administrators_from_becoming_mar
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn older_form_posts_declared_and_unmanaged_attributes_and_no_secret() -> Result<()> {
     let themes = Themes::with(&[
         ("acme/login/theme.properties", "parent=keycloak"),
@@ -252,7 +252,7 @@ async fn error_page_offers_the_realms_languages_by_keycloaks_names() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn failing_freemarker_page_falls_back_with_one_log_line_and_a_metric() -> Result<()> {
     let themes = Themes::with(&[
         ("acme/login/theme.properties", "parent=keycloak"),
@@ -278,7 +278,7 @@ async fn failing_freemarker_page_falls_back_with_one_log_line_and_a_metric() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn reset_on_a_themes_page_ends_other_sessions_although_its_box_is_not_ticked() -> Result<()> {
     let form = r#"<form action="${url.loginAction}" method="post"><input name="password-new">
 <input type="checkbox" name="logout-sessions" value="on"></form>"#;

@@ -53,7 +53,7 @@ fn convert(home: &Path, arguments: &str) -> Result<(Option<i32>, String)> {
     ended(binary().args(["theme", "convert"]).args(arguments.split(' ')).current_dir(home))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn theme_jar_gives_its_texts_and_logo_and_its_conversion_replaces_it() -> Result<()> {
     let home = home()?;
     fs::write(home.path().join("themes/broken.jar"), "not a JAR")?;

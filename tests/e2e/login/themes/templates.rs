@@ -105,7 +105,7 @@ async fn example_templates_override_the_layout_a_page_and_an_email() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn faulty_template_stops_the_start_and_names_its_line() -> Result<()> {
     let home = Folder::new()?;
     let themes = Folder::new()?;
@@ -119,7 +119,7 @@ async fn faulty_template_stops_the_start_and_names_its_line() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn templates_are_reloaded_in_development_and_a_failing_one_locks_nobody_out() -> Result<()> {
     let themes = Folder::new()?;
     let layout = |rest: &str| write(&themes, "templates/layout.html", &[LAYOUT, rest].concat());
@@ -145,7 +145,7 @@ async fn templates_are_reloaded_in_development_and_a_failing_one_locks_nobody_ou
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn keycloakify_theme_gets_a_context_and_a_wider_policy_on_its_own_pages_only() -> Result<()> {
     let themes = Folder::new()?;
     write(&themes, "login.ftl", GENERATED)?;
@@ -179,7 +179,7 @@ async fn keycloakify_theme_gets_a_context_and_a_wider_policy_on_its_own_pages_on
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn keycloakify_theme_gets_the_markup_of_its_own_texts_but_not_a_realms() -> Result<()> {
     const MARKUP: &str = "<x-markup onclick=a>";
     let themes = Folder::new()?;

@@ -33,7 +33,7 @@ async fn api<'a>(realm: &'a Realm<'a>, name: &str) -> Result<Shop<'a>> {
     Shop::open_with(realm, name, json!({"attributes": attributes})).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn key_is_shown_once_introspected_listed_and_revoked_by_its_user() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
@@ -66,7 +66,7 @@ async fn key_is_shown_once_introspected_listed_and_revoked_by_its_user() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn key_is_exchanged_for_a_short_token_that_is_no_wider_and_ends_with_it() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
@@ -95,7 +95,7 @@ async fn key_is_exchanged_for_a_short_token_that_is_no_wider_and_ends_with_it() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn key_has_a_role_only_with_the_scope_that_gives_it() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
@@ -154,7 +154,7 @@ async fn key_ends_for_good_with_every_way_of_offboarding() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn key_is_created_only_within_the_offer_and_after_a_recent_login_of_the_user() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
@@ -201,7 +201,7 @@ async fn key_is_created_only_within_the_offer_and_after_a_recent_login_of_the_us
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn key_is_exported_as_a_digest_and_works_after_an_import() -> Result<()> {
     let folder = Folder::new()?;
     let data = folder.path().join("data");
@@ -224,7 +224,7 @@ async fn key_is_exported_as_a_digest_and_works_after_an_import() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn keys_of_a_file_are_ignored_if_none_of_its_clients_knows_keys() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let users = json!([{"id": "eve", "username": "eve", "attributes": {"keyraft.api-keys": ["planted"]}}]);
@@ -236,7 +236,7 @@ async fn keys_of_a_file_are_ignored_if_none_of_its_clients_knows_keys() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn key_for_a_client_with_its_own_flow_needs_a_login_to_it_and_not_an_exchange() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
@@ -260,7 +260,7 @@ async fn key_for_a_client_with_its_own_flow_needs_a_login_to_it_and_not_an_excha
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_cannot_write_the_attributes_that_an_import_turns_into_state() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;

@@ -15,7 +15,7 @@ use crate::{
 
 const RULES: &str = "keyraft.identity-assertions";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn grant_has_only_the_audience_and_scopes_of_the_administrators_rule() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
@@ -61,7 +61,7 @@ async fn grant_has_only_the_audience_and_scopes_of_the_administrators_rule() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn grant_needs_a_live_login_to_the_client_and_access_to_the_resource() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
@@ -89,7 +89,7 @@ async fn grant_needs_a_live_login_to_the_client_and_access_to_the_resource() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn malformed_rules_are_refused() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;

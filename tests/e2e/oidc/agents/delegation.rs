@@ -35,7 +35,7 @@ async fn delegate(portal: &Shop<'_>, person: &Person, agent: &Shop<'_>) -> Resul
     Ok([offered, delegated.text("access_token")?.to_owned()])
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_acts_for_a_consenting_user_and_both_are_named() -> Result<()> {
     let keyraft = in_process(&[FEATURE]).await?;
     let realm = realm(&keyraft).await?;
@@ -70,7 +70,7 @@ async fn client_acts_for_a_consenting_user_and_both_are_named() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn delegated_token_has_no_role_or_scope_that_the_subject_token_lacks() -> Result<()> {
     let keyraft = in_process(&[FEATURE]).await?;
     let realm = realm(&keyraft).await?;
@@ -106,7 +106,7 @@ async fn delegated_token_has_no_role_or_scope_that_the_subject_token_lacks() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn only_the_named_and_permitted_actor_acts() -> Result<()> {
     let keyraft = in_process(&[FEATURE]).await?;
     let realm = realm(&keyraft).await?;
@@ -146,7 +146,7 @@ async fn only_the_named_and_permitted_actor_acts() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn person_does_not_act_at_a_client_that_would_refuse_them() -> Result<()> {
     let keyraft = in_process(&[FEATURE]).await?;
     let realm = realm(&keyraft).await?;
@@ -174,7 +174,7 @@ async fn person_does_not_act_at_a_client_that_would_refuse_them() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn delegation_and_a_help_desk_work_side_by_side() -> Result<()> {
     let keyraft = in_process(&[FEATURE]).await?;
     let realm = realm(&keyraft).await?;
@@ -235,7 +235,7 @@ async fn chain_nests_three_permitted_clients_and_ends_with_any_of_them() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn delegation_ends_when_either_party_loses_access() -> Result<()> {
     let keyraft = in_process(&[FEATURE]).await?;
     let realm = realm(&keyraft).await?;
@@ -282,7 +282,7 @@ async fn delegation_ends_when_either_party_loses_access() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn revoked_delegation_is_not_refreshed_and_a_new_consent_revives_no_token() -> Result<()> {
     let keyraft = in_process(&[FEATURE]).await?;
     let realm = realm(&keyraft).await?;

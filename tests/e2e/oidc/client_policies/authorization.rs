@@ -28,7 +28,7 @@ async fn push(shop: &Shop<'_>, form: &[(&str, &str)]) -> Result<String> {
     Ok(format!("{endpoint}?client_id={}&request_uri={uri}", shop.client_id))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_executors_check_authorization_parameters() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-authorize", json!({})).await?;
@@ -103,7 +103,7 @@ async fn client_policy_executors_check_authorization_parameters() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_executors_check_pushed_requests() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-par", json!({})).await?;
@@ -127,7 +127,7 @@ async fn client_policy_executors_check_pushed_requests() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_request_object_executor_checks_claims() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-objects", json!({})).await?;
@@ -184,7 +184,7 @@ async fn client_policy_request_object_executor_checks_claims() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_pkce_enforcer_refuses_an_earlier_code_without_a_challenge() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-pkce", json!({})).await?;
@@ -228,7 +228,7 @@ async fn client_policy_auth_flow_enforcer_selects_the_browser_flow() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_is_not_evaded_by_a_login_page_from_before_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-later", json!({})).await?;

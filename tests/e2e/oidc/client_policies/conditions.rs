@@ -15,7 +15,7 @@ async fn reject_if(realm: &Realm<'_>, id: &str, configuration: Value) -> Result<
     enforce_if(realm, &[condition(id, configuration)], "reject-request", json!({})).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_conditions_select_clients() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-clients", json!({})).await?;
@@ -86,7 +86,7 @@ async fn client_policy_conditions_select_authorization_requests() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_conditions_select_who_changes_clients() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-updaters", json!({ "groups": [{ "name": "vendors" }] })).await?;
@@ -141,7 +141,7 @@ async fn client_policy_conditions_select_who_changes_clients() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_mode_decides_whether_an_abstention_counts() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-modes", json!({})).await?;

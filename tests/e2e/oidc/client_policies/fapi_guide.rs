@@ -80,7 +80,7 @@ async fn published(realm: &Realm<'_>, algorithm: &str) -> Result<Vec<Value>> {
     Ok(set["keys"].as_array().into_iter().flatten().filter(|key| key["alg"] == algorithm).cloned().collect())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn fapi_guide_leads_to_a_working_realm() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -136,7 +136,7 @@ async fn fapi_2_refuses_an_imported_clients_push_without_pkce() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn signing_keys_are_published_when_a_client_is_imported_or_saved() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {

@@ -25,7 +25,7 @@ async fn intent_service(Json(question): Json<Value>) -> Json<Value> {
     Json(json!({ "is_bound": question == json!({ "intent_id": "pay-7", "client_id": "shop" }) }))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_intent_checker_asks_its_service_before_the_login() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -72,7 +72,7 @@ async fn acr(shop: &Shop<'_>, back: &Answer) -> Result<Value> {
     Ok(claims(tokens.text("id_token")?)?["acr"].clone())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_flow_level_is_reached_only_through_that_flow() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -109,7 +109,7 @@ async fn client_policy_flow_level_is_reached_only_through_that_flow() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_global_profiles_are_listed_on_request_and_not_stored() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-global", json!({})).await?;

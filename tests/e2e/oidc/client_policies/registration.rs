@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{keyraft, support::shop::Shop};
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_executors_refuse_or_auto_configure_a_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-configure", json!({})).await?;
@@ -52,7 +52,7 @@ async fn client_policy_executors_refuse_or_auto_configure_a_client() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_executors_fill_in_and_restrict_authenticators_and_algorithms() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-defaults", json!({})).await?;
@@ -94,7 +94,7 @@ async fn client_policy_executors_fill_in_and_restrict_authenticators_and_algorit
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_executors_restrict_client_uris() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-uris", json!({})).await?;
@@ -132,7 +132,7 @@ async fn client_policy_executors_restrict_client_uris() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_redirect_uris_enforcer_applies_each_option() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-redirects", json!({})).await?;
@@ -184,7 +184,7 @@ async fn client_policy_redirect_uris_enforcer_applies_each_option() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policies_run_on_dynamic_registration() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-dynamic", json!({ "eventsEnabled": true })).await?;
@@ -252,7 +252,7 @@ async fn client_policies_run_on_admin_operations_but_not_on_partial_import() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_sees_that_a_new_client_is_public_by_default() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-defaults", json!({})).await?;

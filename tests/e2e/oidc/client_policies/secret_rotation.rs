@@ -63,7 +63,7 @@ fn assert_cause(realm: &Realm<'_>, cause: &str) {
     assert!(event.contains(cause), "{cause}: {event}");
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rotated_secret_works_until_its_grace_period_ends_or_it_is_revoked() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("rotation", json!({})).await?;
@@ -97,7 +97,7 @@ async fn rotated_secret_works_until_its_grace_period_ends_or_it_is_revoked() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rotated_secret_signs_assertions_and_request_objects_during_its_grace_period() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("rotation", json!({})).await?;
@@ -127,7 +127,7 @@ async fn rotated_secret_signs_assertions_and_request_objects_during_its_grace_pe
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rotated_secret_is_hidden_like_the_current_one_and_does_not_reveal_it() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let account = json!({
@@ -171,7 +171,7 @@ async fn rotated_secret_is_hidden_like_the_current_one_and_does_not_reveal_it() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn policy_expires_secrets_and_rotates_them_for_an_administrator() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("rotation", json!({})).await?;
@@ -221,7 +221,7 @@ async fn policy_expires_secrets_and_rotates_them_for_an_administrator() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registered_client_renews_its_secret_near_the_expiry_and_cannot_extend_it() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("rotation", json!({})).await?;

@@ -33,7 +33,7 @@ pub(super) async fn sign_in_and_consent(realm: &Realm<'_>, url: &str, user: &Per
     agent.send(&consent).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_reject_request_applies_at_every_endpoint_and_emits_events() -> Result<()> {
     let keyraft = keyraft().await?;
     let kinds = [
@@ -97,7 +97,7 @@ async fn client_policy_reject_request_applies_at_every_endpoint_and_emits_events
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_executors_restrict_grants_and_client_authentication() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-grants", json!({})).await?;
@@ -148,7 +148,7 @@ async fn client_policy_executors_restrict_grants_and_client_authentication() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_executors_change_the_issued_tokens() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-tokens", json!({})).await?;
@@ -179,7 +179,7 @@ async fn client_policy_executors_change_the_issued_tokens() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_executors_check_the_subject_token_of_an_exchange() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-exchange", json!({})).await?;
@@ -262,7 +262,7 @@ async fn client_policy_dpop_enforcer_requires_proofs() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_secure_logout_refuses_front_channel_logout() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-logout", json!({})).await?;
@@ -332,7 +332,7 @@ impl<'a> Bank<'a> {
 pub(super) const ASSERTION_TYPE: (&str, &str) =
     ("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer");
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_fapi_2_dpop_profile_serves_a_conforming_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-fapi", json!({})).await?;
@@ -360,7 +360,7 @@ async fn client_policy_fapi_2_dpop_profile_serves_a_conforming_client() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_signed_jwt_executor_refuses_an_hmac_assertion() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-hmac", json!({})).await?;

@@ -13,7 +13,7 @@ fn assert_names(outcome: &str, name: &str) {
     assert!(outcome.contains("invalid_request") && outcome.contains(name), "{name}: {outcome}");
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_policy_parts_that_are_not_built_refuse_only_where_they_would_act() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {

@@ -47,7 +47,7 @@ fn fields_of(class: &str) -> Vec<&'static str> {
     words.map_while(|word| Some(word.split_once(':')?.0)).collect()
 }
 
-#[test]
+#[crate::ci_test]
 fn client_url_list_has_every_setting_that_speaks_of_a_url() {
     let mut suspects = BTreeSet::new();
     for setting in client_attribute::ALL.iter().chain(saml_attribute::ALL) {
@@ -131,7 +131,7 @@ async fn client_policy_executors_check_every_url_whatever_the_flows_and_protocol
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn redirect_uris_enforcer_checks_what_a_service_client_gains() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("policy-service", json!({})).await?;
@@ -160,7 +160,7 @@ async fn trust_host(realm: &Realm<'_>) -> Result<()> {
     realm.keyraft().admin(Method::PUT, &path, Some(policy)).await.map(drop)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn trusted_hosts_policy_checks_every_url() -> Result<()> {
     const OTHER: &str = "https://other.example/x";
     let keyraft = keyraft().await?;
@@ -195,7 +195,7 @@ async fn trusted_hosts_policy_checks_every_url() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registrant_cannot_change_its_protocol() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("registrant-protocol", json!({})).await?;

@@ -9,7 +9,7 @@ use serde_json::json;
 use super::{WIKI, protect, visitor};
 use crate::keyraft;
 
-#[tokio::test]
+#[crate::ci_test]
 async fn forward_auth_returns_every_restored_tab_to_its_page() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("forward-tabs", json!({})).await?;
@@ -40,7 +40,7 @@ async fn forward_auth_returns_every_restored_tab_to_its_page() -> Result<()> {
 }
 
 /// The previous release finds the cookie by that name alone.
-#[tokio::test]
+#[crate::ci_test]
 async fn forward_auth_names_a_small_cookie_after_the_state_for_urls_of_any_length() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("forward-state", json!({})).await?;
@@ -60,7 +60,7 @@ async fn forward_auth_names_a_small_cookie_after_the_state_for_urls_of_any_lengt
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn forward_auth_redirect_for_the_longest_url_fits_into_4_kib() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("forward-size", json!({})).await?;
@@ -96,7 +96,7 @@ async fn forward_auth_drops_the_cookies_of_tabs_that_opened_at_once() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn forward_auth_with_default_offline_access_keeps_the_online_session() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("forward-offline", json!({})).await?;
@@ -121,7 +121,7 @@ async fn forward_auth_with_default_offline_access_keeps_the_online_session() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn forward_auth_passes_only_allowed_preflights_and_without_identity() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("forward-cors", json!({})).await?;
@@ -162,7 +162,7 @@ async fn forward_auth_passes_only_allowed_preflights_and_without_identity() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn forward_auth_signs_in_through_ingress_nginx_by_its_own_headers() -> Result<()> {
     let keyraft = keyraft().await?;
     let settings = json!({ "attributes": { "frontendUrl": keyraft.url() } });

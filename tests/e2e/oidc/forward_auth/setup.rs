@@ -31,7 +31,7 @@ async fn envoy(keyraft: &Keyraft, request: (&str, &str), cookies: &str) -> Resul
     Ok(response)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn forward_auth_speaks_the_dialects_of_nginx_and_envoy() -> Result<()> {
     let settings = [
         ("KC_PROXY_HEADERS", "xforwarded"),
@@ -84,7 +84,7 @@ async fn forward_auth_speaks_the_dialects_of_nginx_and_envoy() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn forward_auth_refuses_an_untrusted_proxy() -> Result<()> {
     let settings = [("KC_PROXY_TRUSTED_ADDRESSES", "192.0.2.1")];
     let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &settings).await?;

@@ -60,7 +60,7 @@ async fn provider_with_a_list_of_audiences_refuses_the_tokens_of_other_applicati
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_from_an_organizations_provider_belongs_to_the_organization() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("home", json!({})).await?;
@@ -91,7 +91,7 @@ async fn user_from_an_organizations_provider_belongs_to_the_organization() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn tokens_are_exchanged_with_a_provider_that_permits_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("home", json!({})).await?;

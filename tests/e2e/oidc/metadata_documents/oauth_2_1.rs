@@ -151,7 +151,7 @@ async fn metadata_document_client_follows_oauth_2_1() -> Result<()> {
     super::refuses(&realm, &documents.publish("other", &untrusted), "domain not allowed").await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn stored_metadata_document_client_follows_oauth_2_1_without_a_fetch() -> Result<()> {
     let keyraft = keyraft().await?;
     // The limit on reuse counts only in a realm that revokes refresh tokens.

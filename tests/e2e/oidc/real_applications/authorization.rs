@@ -18,7 +18,7 @@ async fn redeem(shop: &Shop<'_>, code: &str, redirect_uri: &str) -> Result<u16> 
     Ok(shop.token(&form).await?.status)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_redirect_uri_keeps_its_fragment_in_every_response_mode() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("fragments", json!({})).await?;
@@ -67,7 +67,7 @@ async fn a_fragment_needs_a_wildcard_and_may_not_forge_the_response() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_out_of_band_page_shows_a_code_that_can_be_redeemed() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("installed", json!({})).await?;
@@ -94,7 +94,7 @@ async fn the_out_of_band_page_shows_a_code_that_can_be_redeemed() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_missing_response_type_is_reported_in_the_requested_mode() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("modes", json!({})).await?;
@@ -109,7 +109,7 @@ async fn a_missing_response_type_is_reported_in_the_requested_mode() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn error_responses_omit_an_excluded_issuer() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("issuers", json!({})).await?;
@@ -128,7 +128,7 @@ async fn error_responses_omit_an_excluded_issuer() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_script_signs_in_with_the_form_action_as_it_stands_in_the_html() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("scraped", json!({})).await?;
@@ -147,7 +147,7 @@ async fn a_script_signs_in_with_the_form_action_as_it_stands_in_the_html() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_account_page_opens_in_a_realm_with_a_blank_or_an_accent_in_its_name() -> Result<()> {
     let keyraft = keyraft().await?;
 

@@ -28,7 +28,7 @@ async fn a_basic_secret_is_accepted_with_or_without_form_encoding() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registration_ignores_unknown_metadata_and_accepts_the_scope_openid() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("mcp", json!({})).await?;
@@ -52,7 +52,7 @@ async fn registration_ignores_unknown_metadata_and_accepts_the_scope_openid() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_script_of_another_origin_can_read_a_401_but_no_data() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("origins", json!({})).await?;
@@ -74,7 +74,7 @@ async fn a_script_of_another_origin_can_read_a_401_but_no_data() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn tokens_have_openid_once_and_no_empty_origin() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("claims", json!({})).await?;
@@ -90,7 +90,7 @@ async fn tokens_have_openid_once_and_no_empty_origin() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_account_session_expires_at_its_maximum_lifespan() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("expires", json!({ "ssoSessionMaxLifespan": 7200 })).await?;

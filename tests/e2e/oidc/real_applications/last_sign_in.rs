@@ -54,7 +54,7 @@ async fn the_last_sign_in_is_shown_on_request_and_ignored_in_updates() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_last_sign_in_survives_a_crash_right_after_the_login() -> Result<()> {
     let keyraft = fresh_keyraft().await?;
     let realm = keyraft.realm("seen", json!({})).await?;

@@ -64,7 +64,7 @@ async fn deleting_a_user_sends_back_channel_logouts() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn disabling_a_user_ends_only_sessions_with_back_channel_logout() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("disabled", json!({})).await?;
@@ -84,7 +84,7 @@ async fn disabling_a_user_ends_only_sessions_with_back_channel_logout() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn logout_all_sends_back_channel_logouts() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("everybody", json!({})).await?;

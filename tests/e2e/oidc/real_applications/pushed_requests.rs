@@ -15,7 +15,7 @@ async fn push(shop: &Shop<'_>) -> Result<String> {
     shop.authorize(&[("request_uri", pushed.text("request_uri")?)])
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_pushed_request_survives_a_prefetch_and_yields_one_code() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("pushed", json!({})).await?;
@@ -55,7 +55,7 @@ async fn a_login_may_outlast_the_request_uri_that_began_it() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_pushed_request_ends_at_its_stated_time_on_a_quiet_node() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let realm = keyraft.realm("pushed", json!({ "attributes": { "parRequestUriLifespan": "1" } })).await?;

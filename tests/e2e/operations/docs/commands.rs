@@ -116,7 +116,7 @@ async fn getting_started_prints_what_the_page_shows() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn guides_print_what_their_pages_show() -> Result<()> {
     if keyraft_harness::skip_without(&["base64", "bash", "curl"]) {
         return Ok(());

@@ -7,13 +7,13 @@ use serde_json::Value;
 
 use super::{List, in_repository};
 
-#[test]
+#[crate::ci_test]
 fn released_chart_values_still_have_defaults() -> Result<()> {
     let values = std::fs::read_to_string(in_repository("helm/keyraft/values.yaml"))?;
     List::read("chart-values.txt")?.require_all_in(&yaml_paths(&values))
 }
 
-#[test]
+#[crate::ci_test]
 fn released_chart_values_are_still_in_the_schema() -> Result<()> {
     let schema = std::fs::read(in_repository("helm/keyraft/values.schema.json"))?;
     let schema: Value = serde_json::from_slice(&schema)?;

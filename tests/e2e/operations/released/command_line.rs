@@ -30,7 +30,7 @@ fn parses(arguments: &str) -> Result<bool> {
     Ok(keyraft().args(arguments.split_whitespace()).arg("--help").output()?.status.success())
 }
 
-#[test]
+#[crate::ci_test]
 fn released_commands_and_flags_are_still_accepted() -> Result<()> {
     let mut list = List::read("commands.txt")?;
     list.append(|list| {
@@ -92,7 +92,7 @@ fn commands_in_help(command: &str) -> Result<BTreeSet<String>> {
     Ok(found)
 }
 
-#[test]
+#[crate::ci_test]
 fn released_settings_are_still_read_under_every_name() -> Result<()> {
     let mut list = List::read("settings.txt")?;
     list.append(|_| settings_in_reference())?;

@@ -16,7 +16,7 @@ fn keyraft(arguments: &[&str]) -> Result<String> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
-#[test]
+#[crate::ci_test]
 fn version_names_the_newest_recorded_storage_format() -> Result<()> {
     let is_recorded = |format: &u8| Path::new(&format!("{ROOT}/tests/fixtures/format-{format}")).exists();
     let format = (1..u8::MAX).take_while(is_recorded).count();
@@ -30,7 +30,7 @@ fn version_names_the_newest_recorded_storage_format() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn chart_image_and_changelog_have_the_version_of_the_binary() -> Result<()> {
     for (file, before) in [
         ("helm/keyraft/Chart.yaml", "\nversion: "),
@@ -48,7 +48,7 @@ fn chart_image_and_changelog_have_the_version_of_the_binary() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn completions_and_man_pages_have_the_flags_of_settings() -> Result<()> {
     for shell in ["bash", "fish", "zsh"] {
         assert!(keyraft(&["tools", "completion", shell])?.contains("http-port"), "{shell}");

@@ -11,7 +11,7 @@ use super::{BINARY, List, in_repository};
 
 const PREFIXES: [&str; 3] = ["keyraft_", "http_server_", "process_"];
 
-#[test]
+#[crate::ci_test]
 fn released_metric_names_are_still_in_the_source() -> Result<()> {
     let mut names = BTreeSet::new();
     for entry in std::fs::read_dir(in_repository("crates"))? {
@@ -48,7 +48,7 @@ fn add_metric_names(path: &Path, names: &mut BTreeSet<String>) -> Result<()> {
 }
 
 /// On PostgreSQL the node is a cluster of one, which adds the membership metrics.
-#[tokio::test]
+#[crate::ci_test]
 async fn released_metrics_are_still_exported_with_their_types_and_labels() -> Result<()> {
     // The `process_*` metrics exist only on Linux.
     if skip_without_proc() {

@@ -15,7 +15,7 @@ const NAME: &str = "probe";
 const RESOURCE_SERVER: &str = "/authz/resource-server";
 const UNKNOWN: &str = "no-such-route";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn released_routes_are_still_served() -> Result<()> {
     let port = free_port()?.to_string();
     let keyraft = Keyraft::start_with(BINARY, &["start-dev"], &[("KC_HTTP_MANAGEMENT_PORT", &port)]).await?;

@@ -17,7 +17,7 @@ use crate::{
     support::shop::Shop,
 };
 
-#[test]
+#[crate::ci_test]
 fn help_of_a_command_has_the_settings_only_on_request() -> Result<()> {
     for command in ["export", "doctor", "db plan", "bootstrap-admin user"] {
         let help = |flag: &str| anyhow::Ok(ended(binary().args(command.split(' ')).arg(flag))?.1);
@@ -32,7 +32,7 @@ fn help_of_a_command_has_the_settings_only_on_request() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn start_dev_prints_the_lines_that_test_tools_wait_for() -> Result<()> {
     let keyraft = Keyraft::start_with(BINARY, &["start-dev"], &[]).await?;
     let starts = async |count: usize| {
@@ -62,7 +62,7 @@ async fn start_dev_prints_the_lines_that_test_tools_wait_for() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_profile_file_applies_to_realms_without_a_profile() -> Result<()> {
     const OPTION: &str = "--spi-user-profile-declarative-user-profile-config-file";
     let folder = Folder::new()?;
@@ -92,7 +92,7 @@ async fn user_profile_file_applies_to_realms_without_a_profile() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn apply_waits_for_a_server_that_is_still_starting() -> Result<()> {
     let folder = Folder::new()?;
     std::fs::write(folder.path().join("shop.json"), r#"{"realm": "shop"}"#)?;
@@ -146,7 +146,7 @@ async fn admin_api_client_needs_no_ca_for_a_plain_url() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn bootstrap_admin_names_its_database_and_says_when_it_is_new() -> Result<()> {
     let folder = Folder::new()?;
     let create = |name: &str| {
@@ -166,7 +166,7 @@ fn bootstrap_admin_names_its_database_and_says_when_it_is_new() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn import_asks_before_replacing_a_realm_only_at_a_terminal() -> Result<()> {
     if skip_without(&["script"]) || !cfg!(target_os = "linux") {
         return Ok(());

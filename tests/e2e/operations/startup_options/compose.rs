@@ -61,7 +61,7 @@ async fn keycloaks_folders_and_command_line_start_with_one_warning() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_database_without_tls_needs_only_the_line_in_the_message() -> Result<()> {
     let Some(database) = Database::on_postgres()? else {
         skip("KEYRAFT_TEST_PG_URL is not set");

@@ -113,7 +113,7 @@ async fn can_mail(keyraft: &Keyraft, mailbox: &Mailbox, host: &str, security: &s
     Ok(keyraft.admin(Method::POST, "/admin/realms/master/testSMTPConnection", Some(settings)).await.is_ok())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn http_and_mail_trust_private_cas_directly_and_through_the_proxy() -> Result<()> {
     let certificate = Certificate::new()?;
     let unknown = Certificate::new()?;

@@ -27,7 +27,7 @@ fn request(method: &str, path: &str) -> String {
     format!("{method} {path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n")
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn monitoring_moves_to_the_main_port_or_below_its_own_path() -> Result<()> {
     let port = free_port()?.to_string();
     let settings = [("KC_HTTP_RELATIVE_PATH", "/auth"), ("KC_HTTP_MANAGEMENT_PORT", &port)];
@@ -81,7 +81,7 @@ async fn a_keystore_serves_its_chain_on_the_https_and_management_ports() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn tls_versions_are_limited_and_the_management_port_inherits_the_certificate() -> Result<()> {
     let folder = Folder::new()?;
     let made = rcgen::generate_simple_self_signed(["localhost".to_owned()])?;
@@ -120,7 +120,7 @@ async fn tls_versions_are_limited_and_the_management_port_inherits_the_certifica
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_proxy_protocol_names_the_client_only_for_trusted_peers() -> Result<()> {
     if tokio::net::TcpListener::bind("127.0.0.2:0").await.is_err() {
         skip("127.0.0.2 is not an address of this machine");
@@ -142,7 +142,7 @@ async fn the_proxy_protocol_names_the_client_only_for_trusted_peers() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn without_a_strict_host_name_urls_follow_the_proxy_headers() -> Result<()> {
     let line = "start --hostname-strict=false --proxy-headers xforwarded --http-enabled=true \
                 --http-accept-non-normalized-paths=true";
@@ -170,7 +170,7 @@ async fn without_a_strict_host_name_urls_follow_the_proxy_headers() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_default_listeners_serve_both_ip_versions_and_events_show_plain_ipv4() -> Result<()> {
     if std::net::TcpListener::bind("[::1]:0").is_err() {
         skip("this machine has no IPv6");

@@ -25,7 +25,7 @@ async fn verify(customer: &Customer<'_>, name: &str) -> Result<String> {
     Ok(format!("{} {}", answer.status, answer.refusal().1))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn claimed_domain_routes_and_admits_nobody_until_its_record_is_published() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -78,7 +78,7 @@ async fn until_lapsed(realm: &Realm<'_>, root: &Person, domains: &[&str]) -> Res
     .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn proved_domain_whose_record_is_gone_is_reported_and_still_admits() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -144,7 +144,7 @@ async fn claim_to_a_rivals_domain_looks_like_any_other_and_cannot_be_proved() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn domain_that_the_manager_of_one_organization_adds_waits_for_approval() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({ "adminPermissionsEnabled": true })).await?;

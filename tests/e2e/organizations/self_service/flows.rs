@@ -53,7 +53,7 @@ async fn go_to_provider(shop: &Shop<'_>, provider: &Provider, scope: &str) -> Re
     Ok((page, end))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn customers_provider_serves_only_logins_whose_flow_can_lead_to_it() -> Result<()> {
     let site = Site::start(&[]).await?;
     let by_scope = "A { C { R scope, R redirector } }, A { R up }";
@@ -88,7 +88,7 @@ async fn customers_provider_serves_only_logins_whose_flow_can_lead_to_it() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn post_login_flow_stands_in_for_a_deny_step_only_if_it_can_deny() -> Result<()> {
     let site = Site::start(&[]).await?;
     for (post_login_flow, is_served) in [("R allow", false), ("C { R role, R deny }, R allow", true)] {
@@ -111,7 +111,7 @@ async fn post_login_flow_stands_in_for_a_deny_step_only_if_it_can_deny() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn customers_provider_is_not_served_because_it_is_required() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = realm_with_spare(&site, "R up").await?;
@@ -132,7 +132,7 @@ async fn customers_provider_is_not_served_because_it_is_required() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn operators_settings_on_a_customers_provider_outlive_every_change_by_the_customer() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = realm_with_spare(&site, "R deny").await?;
@@ -206,7 +206,7 @@ async fn customer_deletes_a_provider_without_such_settings_and_cannot_revive_a_d
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn realms_post_login_flow_runs_after_a_customers_provider_that_has_none() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -241,7 +241,7 @@ async fn realms_post_login_flow_runs_after_a_customers_provider_that_has_none() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn key_gets_no_scope_that_the_post_login_flow_denies() -> Result<()> {
     let site = Site::start(&[]).await?;
     let flows = [
@@ -269,7 +269,7 @@ async fn key_gets_no_scope_that_the_post_login_flow_denies() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn linking_and_unlinking_a_provider_write_admin_events() -> Result<()> {
     let site = Site::start(&[]).await?;
     let partner = json!({ "alias": "partner", "providerId": "github", "config": { "clientId": "a", "clientSecret": "b" } });

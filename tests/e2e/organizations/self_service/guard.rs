@@ -58,7 +58,7 @@ async fn changing_a_customers_provider_that_can_sign_in_its_administrator_needs_
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn organizations_administrator_is_guarded_however_they_hold_the_role() -> Result<()> {
     let site = Site::start(&[]).await?;
     let social = json!({ "alias": "social", "providerId": "github", "config": { "clientId": "a", "clientSecret": "b" } });
@@ -97,7 +97,7 @@ async fn organizations_administrator_is_guarded_however_they_hold_the_role() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn organization_api_takes_only_the_listed_clients_once_the_realm_has_a_list() -> Result<()> {
     const WARNING: &str = "can manage their organization";
     let site = Site::start(&[]).await?;
@@ -129,7 +129,7 @@ async fn organization_api_takes_only_the_listed_clients_once_the_realm_has_a_lis
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn listed_client_of_the_organization_api_is_not_replaced_or_redirected() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -155,7 +155,7 @@ async fn listed_client_of_the_organization_api_is_not_replaced_or_redirected() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn organization_api_starts_out_closed_when_the_console_switches_self_service_on() -> Result<()> {
     let site = Site::start(&[]).await?;
     let field = format!("attributes/{}", switch("events"));
@@ -174,7 +174,7 @@ async fn organization_api_starts_out_closed_when_the_console_switches_self_servi
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn registration_access_token_changes_no_client_that_administrators_sign_in_to() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -200,7 +200,7 @@ async fn registration_access_token_changes_no_client_that_administrators_sign_in
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn organization_api_refuses_a_token_that_a_listed_client_got_by_exchange() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;

@@ -28,7 +28,7 @@ async fn accept(agent: &mut Agent, link: &str) -> Result<Answer> {
     if page.status == 200 { agent.open(&page.link("action-token")?).await } else { Ok(page) }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invitation_gives_its_roles_and_manages_only_an_address_in_the_domains() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -55,7 +55,7 @@ async fn invitation_gives_its_roles_and_manages_only_an_address_in_the_domains()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invitation_does_not_show_whether_its_address_has_an_account() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -93,7 +93,7 @@ async fn invitation_does_not_show_whether_its_address_has_an_account() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invitation_to_an_unverified_address_needs_the_accounts_session() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -115,7 +115,7 @@ async fn invitation_to_an_unverified_address_needs_the_accounts_session() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn invitee_in_a_domain_with_single_sign_on_joins_at_the_provider() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -162,7 +162,7 @@ async fn customer_adds_no_member_or_invitation_beyond_the_limits() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unused_invitation_ends_when_its_invitee_is_removed_or_deleted() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;

@@ -21,7 +21,7 @@ use crate::{
 const LINK: &str = "/organizations/acme/set-up-link";
 const ENDED: &str = "no longer valid";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn set_up_link_proves_a_domain_and_activates_a_provider_once() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({ "adminEventsEnabled": true })).await?;

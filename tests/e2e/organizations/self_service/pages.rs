@@ -24,7 +24,7 @@ pub(super) async fn post(
     agent.send(&Form { action: page.url.clone(), fields: fields.collect() }).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn organization_pages_manage_members_invitations_rules_and_tokens() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm =

@@ -18,7 +18,7 @@ use crate::{
 const ACTIVE: &str = "/identity-provider/instances/org-acme";
 const OUTSIDE: &str = "does not match any domain";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn customers_provider_takes_effect_only_after_a_test_login() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -83,7 +83,7 @@ async fn customers_provider_takes_effect_only_after_a_test_login() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn customers_settings_reach_no_private_network_and_read_no_vault() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -124,7 +124,7 @@ async fn customers_settings_reach_no_private_network_and_read_no_vault() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn customers_provider_takes_no_account_that_is_not_the_organizations() -> Result<()> {
     let site = Site::start(&[]).await?;
     let auto_link = [("firstBrokerLoginFlow", "A idp-create-user-if-unique, A idp-auto-link")];
@@ -165,7 +165,7 @@ async fn customers_provider_takes_no_account_that_is_not_the_organizations() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unmanaged_member_links_the_customers_provider_only_with_their_own_proof() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -215,7 +215,7 @@ async fn customers_provider_grants_no_role_and_its_user_chooses_no_name() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn customers_provider_loses_its_links_with_another_issuer_and_ends_with_its_organization() -> Result<()>
 {
     let site = Site::start(&[]).await?;

@@ -29,7 +29,7 @@ async fn claim_of(shop: &Shop<'_>, name: &str) -> Result<Value> {
     Ok(claims(tokens.text("access_token")?)?["organization"].take())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn organization_roles_reach_tokens_directly_and_by_groups() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -71,7 +71,7 @@ async fn organization_roles_reach_tokens_directly_and_by_groups() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn organization_roles_are_refused_if_unknown_foreign_or_the_administrators_own() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -137,7 +137,7 @@ async fn appointing_a_customer_needs_manage_users() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn help_desk_cannot_take_over_an_organizations_administrator() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;

@@ -22,7 +22,7 @@ async fn refusal(shop: &Shop<'_>, name: &str) -> Result<String> {
     Ok(answer.body["error_description"].as_str().unwrap_or_default().to_owned())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn required_provider_ends_every_other_way_in_for_the_members_that_it_binds() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -83,7 +83,7 @@ async fn required_provider_ends_every_other_way_in_for_the_members_that_it_binds
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn required_provider_cannot_be_evaded_or_lost_by_accident() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -122,7 +122,7 @@ async fn required_provider_cannot_be_evaded_or_lost_by_accident() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn emergency_access_with_a_second_factor_is_the_way_back_in() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -146,7 +146,7 @@ async fn emergency_access_with_a_second_factor_is_the_way_back_in() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn organizations_second_factor_binds_all_of_its_members_and_nobody_else() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;

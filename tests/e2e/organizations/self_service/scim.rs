@@ -50,7 +50,7 @@ async fn colleague_is_provisioned_signs_in_and_is_offboarded_by_scim() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn customers_scim_token_does_not_show_who_else_has_an_account() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -81,7 +81,7 @@ async fn customers_scim_token_does_not_show_who_else_has_an_account() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn customer_removes_members_but_no_account_that_is_not_theirs() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -119,7 +119,7 @@ async fn customer_removes_members_but_no_account_that_is_not_theirs() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn scim_finds_earlier_staff_and_ends_their_membership_but_not_their_account() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;

@@ -25,7 +25,7 @@ async fn session(shop: &Shop<'_>, provider: &Provider, email: &str) -> Result<(A
     Ok((agent, redeem(shop, &back).await?))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn customers_login_changes_no_credential_of_an_unmanaged_member() -> Result<()> {
     let site = Site::start(&[]).await?;
     let other = json!({ "alias": "other", "providerId": "github", "config": { "clientId": "x", "clientSecret": "y" } });
@@ -80,7 +80,7 @@ async fn customers_login_changes_no_credential_of_an_unmanaged_member() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn customers_login_enrols_the_second_factor_that_an_unmanaged_member_must_have() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -96,7 +96,7 @@ async fn customers_login_enrols_the_second_factor_that_an_unmanaged_member_must_
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn customers_session_ends_when_its_user_leaves_the_providers_reach() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -131,7 +131,7 @@ async fn customers_session_ends_when_its_user_leaves_the_providers_reach() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn customers_provider_keeps_its_mark_and_says_when_the_organization_is_full() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;

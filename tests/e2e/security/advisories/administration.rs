@@ -14,7 +14,7 @@ use crate::{
     tokens::eligibility::{admin, call, password_grant, put, with},
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unrelated_admin_roles_read_no_role_profile_user_or_system() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -39,7 +39,7 @@ async fn unrelated_admin_roles_read_no_role_profile_user_or_system() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn hidden_attributes_are_not_shown_and_view_only_ones_not_changed() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let user = json!({ "id": "bob", "username": "bob", "groups": ["/all"], "attributes": { "diary": ["private"], "floor": ["1"] } });
@@ -124,7 +124,7 @@ async fn a_grant_reaches_no_neighbouring_entity() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_list_of_invitations_has_no_link() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -142,7 +142,7 @@ async fn the_list_of_invitations_has_no_link() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn groups_of_a_role_are_hidden_from_those_who_may_not_list_groups() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let settings = json!({ "roles": { "realm": [{ "name": "vote" }] }, "groups": [{ "name": "board", "realmRoles": ["vote"] }] });

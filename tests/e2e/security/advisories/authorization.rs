@@ -44,7 +44,7 @@ async fn decision(realm: &Realm<'_>, token: &str, resource: &str, more: &[(&str,
         .status)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_resource_is_changed_only_through_its_own_server_and_shown_as_text() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -75,7 +75,7 @@ async fn a_resource_is_changed_only_through_its_own_server_and_shown_as_text() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sharing_one_resource_opens_no_other() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({ "userManagedAccessAllowed": true })).await?;
@@ -120,7 +120,7 @@ async fn sharing_one_resource_opens_no_other() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn policies_take_group_clock_and_subject_from_the_server() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft
@@ -188,7 +188,7 @@ async fn a_claimed_name_stands_for_no_other_group_of_that_name() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_unverified_token_does_not_decide_who_reads_a_uma_error() -> Result<()> {
     const ORIGIN: &str = "https://app.test";
     let keyraft = in_process(&[]).await?;

@@ -22,7 +22,7 @@ async fn limit_to_confidential(realm: &Realm<'_>) -> Result<()> {
     put(realm, "/client-policies/policies", policies).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_policy_judges_the_client_that_would_be_stored() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -59,7 +59,7 @@ async fn a_policy_judges_the_client_that_would_be_stored() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_policy_judges_the_client_that_authenticated() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -79,7 +79,7 @@ async fn a_policy_judges_the_client_that_authenticated() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_registrant_gains_no_mapper_type_or_default_role() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -141,7 +141,7 @@ async fn a_group_of_the_same_name_exempts_from_no_policy() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_registered_client_gets_no_ciba_ping_in_an_unlisted_network() -> Result<()> {
     let channel = CibaChannel::start().await?;
     let option = format!(
@@ -172,7 +172,7 @@ async fn a_registered_client_gets_no_ciba_ping_in_an_unlisted_network() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_scope_mapping_goes_by_the_roles_id() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let settings = json!({

@@ -120,7 +120,7 @@ fn reads(realm: &str, shop: &str) -> Vec<String> {
     reads
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn no_read_embeds_what_the_callers_role_may_not_view() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_of(&keyraft).await?;
@@ -203,7 +203,7 @@ async fn embedded_entities_are_hidden_only_with_both_switches_and_not_from_those
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_console_hides_the_roles_that_the_api_does() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_of(&keyraft).await?;

@@ -38,7 +38,7 @@ async fn a_browser_hands_no_session_to_another_user() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_required_setup_survives_cancelling_and_restarting() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -56,7 +56,7 @@ async fn a_required_setup_survives_cancelling_and_restarting() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn no_new_account_takes_a_name_that_another_signs_in_with() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({ "registrationAllowed": true })).await?;
@@ -80,7 +80,7 @@ async fn no_new_account_takes_a_name_that_another_signs_in_with() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn identity_first_login_reveals_no_user_and_needs_a_password() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({ "organizationsEnabled": true })).await?;
@@ -113,7 +113,7 @@ async fn identity_first_login_reveals_no_user_and_needs_a_password() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn single_sign_on_uses_a_pushed_request_once() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -132,7 +132,7 @@ async fn single_sign_on_uses_a_pushed_request_once() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn only_the_header_of_a_trusted_proxy_skips_the_otp() -> Result<()> {
     let skip = "R up, R cotp(noOtpRequiredForHeaderPattern=X-Zone:_office)";
     let force = "R up, R cotp(forceOtpForHeaderPattern=X-Zone:_office;defaultOtpOutcome=skip)";
@@ -157,7 +157,7 @@ async fn only_the_header_of_a_trusted_proxy_skips_the_otp() -> Result<()> {
 }
 
 /// A login's state is in its cookies, so a race amounts to sending a form with the cookies of another moment.
-#[tokio::test]
+#[crate::ci_test]
 async fn a_login_and_a_password_reset_share_no_passed_step() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -204,7 +204,7 @@ async fn a_login_and_a_password_reset_share_no_passed_step() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn no_code_or_pushed_request_revives_a_used_link() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;

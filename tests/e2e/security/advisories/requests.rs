@@ -15,7 +15,7 @@ use crate::{
     tokens::eligibility::admin,
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_wildcard_redirect_uri_keeps_its_host_in_every_mode() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -37,7 +37,7 @@ async fn a_wildcard_redirect_uri_keeps_its_host_in_every_mode() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn long_attributes_scopes_and_searches_are_bounded() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -65,7 +65,7 @@ async fn long_attributes_scopes_and_searches_are_bounded() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn settings_and_queries_do_not_become_headers_variables_or_messages() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -99,7 +99,7 @@ async fn settings_and_queries_do_not_become_headers_variables_or_messages() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_tab_separates_no_token_and_a_disabled_api_has_no_path() -> Result<()> {
     let keyraft = in_process(&["--features-disabled=account,account-api"]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -121,7 +121,7 @@ async fn a_tab_separates_no_token_and_a_disabled_api_has_no_path() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn request_text_creates_no_metric_series() -> Result<()> {
     let server = crate::storage::raft_command_counts::Counted::start().await?;
     let realm = server.keyraft.realm("advisory", json!({})).await?;
@@ -163,7 +163,7 @@ async fn a_name_in_a_proxy_header_is_not_resolved() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_anonymous_saml_request_is_bounded_in_size_depth_and_attributes() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -190,7 +190,7 @@ async fn an_anonymous_saml_request_is_bounded_in_size_depth_and_attributes() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_session_log_is_private_in_a_data_folder_that_others_can_read() -> Result<()> {
     use std::os::unix::fs::PermissionsExt as _;
 

@@ -16,7 +16,7 @@ use crate::{
     tokens::eligibility::{admin, password_grant, put, with},
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_later_not_before_counts_and_an_inactive_token_shows_no_claim() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -38,7 +38,7 @@ async fn the_later_not_before_counts_and_an_inactive_token_shows_no_claim() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_organization_claim_needs_a_membership_and_the_feature() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({ "organizationsEnabled": true })).await?;
@@ -60,7 +60,7 @@ async fn the_organization_claim_needs_a_membership_and_the_feature() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_jwt_grant_needs_consent_and_an_enabled_provider() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -81,7 +81,7 @@ async fn the_jwt_grant_needs_consent_and_an_enabled_provider() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn parts_of_two_codes_make_no_third() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -97,7 +97,7 @@ async fn parts_of_two_codes_make_no_third() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_recreated_client_does_not_inherit_tokens() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -110,7 +110,7 @@ async fn a_recreated_client_does_not_inherit_tokens() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_exchange_gives_no_unbound_token_to_a_client_that_needs_a_certificate() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -150,7 +150,7 @@ async fn a_ciba_parameter_does_not_choose_the_user() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_pushed_request_and_a_code_neither_replace_nor_consume_each_other() -> Result<()> {
     const PREFIX: &str = "urn:ietf:params:oauth:request_uri:";
     let keyraft = in_process(&[]).await?;

@@ -18,7 +18,7 @@ use crate::{
     tokens::eligibility::{call, password_grant, put, with},
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn malformed_tokens_and_media_types_cause_no_server_error() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -41,7 +41,7 @@ async fn malformed_tokens_and_media_types_cause_no_server_error() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn values_of_a_request_are_escaped_in_the_login_and_form_post_pages() -> Result<()> {
     const MARKUP: &str = r#""><script>planted</script>"#;
 
@@ -60,7 +60,7 @@ async fn values_of_a_request_are_escaped_in_the_login_and_form_post_pages() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_user_cannot_verify_their_own_address() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;
@@ -80,7 +80,7 @@ async fn a_user_cannot_verify_their_own_address() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_jwt_grant_checks_audience_and_time_and_is_used_once() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("advisory", json!({})).await?;

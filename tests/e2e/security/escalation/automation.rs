@@ -225,7 +225,7 @@ impl<'a> Scene<'a> {
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn no_sequence_of_automated_changes_lifts_a_second_factor_or_reaches_a_stronger_user() -> Result<()> {
     for seed in [1_u64, 2] {
         let keyraft = in_process(&[]).await?;
@@ -254,7 +254,7 @@ async fn no_sequence_of_automated_changes_lifts_a_second_factor_or_reaches_a_str
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_store_names_follow_renames_and_cannot_be_diverted() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -329,7 +329,7 @@ async fn links_and_mappers_that_decide_a_stronger_users_login_need_their_permiss
     scene.expect(cases).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn taking_a_name_that_a_provisioned_client_admits_needs_view_users() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let application = MockHook::start().await?;

@@ -24,7 +24,7 @@ async fn reads_users(shop: &Shop<'_>, tokens: &Reply) -> Result<bool> {
     Ok(request.bearer_auth(tokens.text("access_token")?).send().await?.status().is_success())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn mappers_cannot_change_the_user_of_a_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let Scene { realm, management, .. } = Scene::set(&keyraft).await?;
@@ -76,7 +76,7 @@ async fn credentials_of_a_more_privileged_user_cannot_be_removed() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn mappers_cannot_write_the_claims_used_for_validation() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("judged", json!({})).await?;

@@ -58,7 +58,7 @@ async fn upload(realm: &Realm<'_>, client: &str, how: &str, token: &str, keys: &
     Ok(request.header(CONTENT_TYPE, "multipart/form-data; boundary=end").send().await?.status().as_u16())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn less_privileged_caller_cannot_upload_a_client_key() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     if keyraft.skip_unless_own() {

@@ -26,7 +26,7 @@ async fn delegate<'a>(scene: &'a Scene<'a>) -> Result<Policies<'a>> {
     Ok(policies)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn grants_give_neither_admin_roles_nor_the_grants_of_others() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     if keyraft.skip_unless_own() {

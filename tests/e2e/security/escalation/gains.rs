@@ -57,7 +57,7 @@ async fn a_client_without_full_scope_escapes_no_negative_role_policy() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn no_new_client_or_provider_gains_a_permission() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let robot = |name: &str| json!({ "clientId": name, "serviceAccountsEnabled": true });

@@ -19,7 +19,7 @@ async fn realm(keyraft: &Keyraft) -> Result<Realm<'_>> {
     keyraft.realm("policies", json!({ "adminPermissionsEnabled": true, "groups": groups })).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn negative_regex_and_client_scope_policies_give_no_gain() -> Result<()> {
     for kind in ["group", "regex", "client-scope"] {
         let keyraft = in_process(&[]).await?;
@@ -95,7 +95,7 @@ async fn a_denial_is_escaped_by_neither_a_move_nor_a_deletion() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn lists_hide_what_single_reads_refuse() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;
@@ -117,7 +117,7 @@ async fn lists_hide_what_single_reads_refuse() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn lists_of_groups_and_sessions_name_no_hidden_client() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm(&keyraft).await?;

@@ -113,7 +113,7 @@ async fn run(site: &Site, roles: &[&str], policy: Policy, seed: u64) -> Result<B
     Ok(ways)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn no_sequence_of_operations_and_logins_gains_a_permission() -> Result<()> {
     use Policy::{Claims, Named, Negative};
     let (root, by_root) = issue("root", None)?;

@@ -32,7 +32,7 @@ async fn realm<'a>(keyraft: &'a Keyraft, roles: &[&str]) -> Result<(Realm<'a>, S
     Ok((realm, token))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_logins_of_the_console_need_the_permissions_of_its_users() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let (realm, token) = realm(&keyraft, &["manage-clients"]).await?;
@@ -89,7 +89,7 @@ async fn the_logins_of_the_console_need_the_permissions_of_its_users() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_organization_does_not_switch_off_a_stronger_users_provider() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let (realm, token) = realm(&keyraft, &["manage-organizations", "manage-identity-providers"]).await?;
@@ -141,7 +141,7 @@ async fn a_help_desk_clears_the_login_failures_of_all_but_stronger_users() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_stronger_users_provider_can_be_read_and_saved_with_another_display_name() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let (realm, token) = realm(&keyraft, &["manage-identity-providers"]).await?;

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::{Scene, WANTED};
 
-#[tokio::test]
+#[crate::ci_test]
 async fn no_route_hands_out_what_triggers_a_workflow_that_grants_more() -> Result<()> {
     let grant = json!([{"uses": "grant-role", "with": {"role": format!("realm-management/{WANTED}")}}]);
     let by_event =

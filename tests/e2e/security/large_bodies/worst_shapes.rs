@@ -191,7 +191,7 @@ fn every_route_with_a_large_body_has_worst_shapes() {
     assert_eq!(large, API.iter().chain(&CONSOLE).map(|(path, _)| *path).collect::<BTreeSet<_>>());
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn worst_shapes_in_the_admin_api_stay_under_the_memory_cap() -> Result<()> {
     for (route, shapes) in API {
         let server = Capped::start().await?;
@@ -202,7 +202,7 @@ async fn worst_shapes_in_the_admin_api_stay_under_the_memory_cap() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn worst_shapes_in_the_console_stay_under_the_memory_cap() -> Result<()> {
     for (route, shapes) in CONSOLE {
         let server = Capped::start().await?;
@@ -214,7 +214,7 @@ async fn worst_shapes_in_the_console_stay_under_the_memory_cap() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn worst_shapes_of_the_default_size_stay_under_the_memory_cap() -> Result<()> {
     let server = Capped::start().await?;
     let realm = realm_with_resource_server(&server.keyraft).await?;

@@ -152,7 +152,7 @@ async fn ldap_smtp_and_https_accept_the_same_certificates_and_explain_refusals()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn listed_certificate_is_trusted_only_with_its_key() -> Result<()> {
     let Some(files) = Files::new()? else { return Ok(()) };
     let keyraft = files.keyraft().await?;
@@ -169,7 +169,7 @@ async fn listed_certificate_is_trusted_only_with_its_key() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn tls_refusals_by_the_server_are_explained() -> Result<()> {
     let (Some(files), Some(ldap)) = (Files::new()?, OpenLdap::start().await?) else { return Ok(()) };
     let keyraft = files.keyraft().await?;

@@ -12,7 +12,7 @@ const POLLS: usize = 5;
 /// The most statements among them: the polls, the jobs that run every five seconds, and some of the rarer ones.
 const MAX_STATEMENTS: usize = 3 * POLLS;
 
-#[tokio::test]
+#[crate::ci_test]
 async fn idle_node_sends_at_most_three_statements_for_each_shared_poll() -> Result<()> {
     let Some(server) = Postgres::start().await? else { return Ok(()) };
     server.sql("ALTER USER app SET log_statement = 'all'")?;

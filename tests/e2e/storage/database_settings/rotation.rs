@@ -31,7 +31,7 @@ async fn recovers(keyraft: &Keyraft) -> Result<()> {
     eventually(async || write(keyraft).await.map_err(|error| not_yet(error.to_string()))).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rotated_database_password_is_read_without_a_restart() -> Result<()> {
     let Some(server) = Postgres::start().await? else { return Ok(()) };
     let file = server.file("password");
@@ -66,7 +66,7 @@ async fn rotated_database_password_is_read_without_a_restart() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rotated_database_password_is_used_to_select_another_host() -> Result<()> {
     let Some(server) = Postgres::start().await? else { return Ok(()) };
     let upstream = Upstream::Tcp("127.0.0.1".into(), server.port);
@@ -90,7 +90,7 @@ async fn rotated_database_password_is_used_to_select_another_host() -> Result<()
     recovers(&keyraft).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rotated_database_ca_and_client_certificate_are_read_without_a_restart() -> Result<()> {
     for trust in ["KC_DB_TLS_TRUST_STORE_FILE", "KC_TRUSTSTORE_PATHS"] {
         let Some(server) = Postgres::start().await? else { return Ok(()) };

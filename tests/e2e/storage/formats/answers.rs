@@ -76,7 +76,7 @@ pub(super) fn difference(recorded: &Value, current: &Value, lists: Lists) -> Opt
     }
 }
 
-#[test]
+#[crate::ci_test]
 fn stored_format_comparison_allows_additions_and_names_losses() {
     let recorded = json!({ "roles": [{ "name": "a" }, { "name": "b" }] });
     let longer = json!([{ "name": "a", "new": 1 }, { "name": "new" }, { "name": "b" }]);

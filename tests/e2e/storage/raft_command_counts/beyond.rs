@@ -15,7 +15,7 @@ use crate::{
     tokens::dpop::Holder,
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn uma_decisions_and_rpts_write_no_command() -> Result<()> {
     let server = Counted::start().await?;
     let realm = uma_grant::realm(&server.keyraft, "uma").await?;
@@ -53,7 +53,7 @@ async fn a_device_gets_its_tokens_by_one_command() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn token_exchange_and_its_cascading_revocation_take_one_command_each() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
@@ -85,7 +85,7 @@ async fn both_kinds(shop: &Shop<'_>, agent: &mut Agent, person: &Person) -> Resu
     Ok([online, shop.redeem(&parameter(&back, "code")?).await?])
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_offline_token_is_revoked_by_one_command() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
@@ -102,7 +102,7 @@ async fn an_offline_token_is_revoked_by_one_command() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_logout_by_an_offline_token_is_one_command() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
@@ -121,7 +121,7 @@ async fn a_logout_by_an_offline_token_is_one_command() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn all_other_devices_are_signed_out_by_one_command() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
@@ -143,7 +143,7 @@ async fn all_other_devices_are_signed_out_by_one_command() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unknown_pushed_request_writes_no_command() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
@@ -161,7 +161,7 @@ async fn unknown_pushed_request_writes_no_command() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn device_is_approved_by_the_sign_in_command() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;
@@ -179,7 +179,7 @@ async fn device_is_approved_by_the_sign_in_command() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn front_channel_tokens_add_no_command_and_a_dpop_proof_adds_one() -> Result<()> {
     let server = Counted::start().await?;
     let realm = server.keyraft.realm("steps", json!({})).await?;

@@ -78,7 +78,7 @@ impl Holdings {
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn removed_link_ends_what_came_through_it_and_a_new_link_brings_nothing_back() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("linked", json!({})).await?;
@@ -108,7 +108,7 @@ async fn removed_link_ends_what_came_through_it_and_a_new_link_brings_nothing_ba
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn members_only_client_ends_tokens_and_keys_with_every_loss_of_membership() -> Result<()> {
     const FLOW: &str =
         "A cookie, A { C { R configured, A organization(requiresUserMembership=true) } }, A { R up }";
@@ -147,7 +147,7 @@ async fn members_only_client_ends_tokens_and_keys_with_every_loss_of_membership(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn lowered_not_before_is_stored_as_sent_and_brings_nothing_back() -> Result<()> {
     for is_of_client in [true, false] {
         let keyraft = in_process(&[]).await?;
@@ -196,7 +196,7 @@ async fn client_that_takes_the_id_of_a_deleted_one_gets_none_of_its_keys() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn emailed_link_ends_when_its_user_is_signed_out_everywhere_or_disabled() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;
@@ -221,7 +221,7 @@ async fn emailed_link_ends_when_its_user_is_signed_out_everywhere_or_disabled() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn session_ends_with_the_link_of_an_earlier_login_in_it() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("twice", json!({})).await?;

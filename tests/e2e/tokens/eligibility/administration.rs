@@ -91,7 +91,7 @@ async fn escalation_by_taking_access_from_a_more_privileged_user_is_refused() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn password_history_applies_to_credentials_in_a_user_update() -> Result<()> {
     let keyraft = keyraft().await?;
     let policy = json!({ "passwordPolicy": format!("{CHEAP_HASH} and passwordHistory(2)") });

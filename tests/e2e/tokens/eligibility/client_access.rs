@@ -114,7 +114,7 @@ async fn client_access_follows_effective_roles_and_groups_at_the_token_endpoint(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_access_is_checked_for_the_requester_and_the_audience_of_an_exchange() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {
@@ -149,7 +149,7 @@ async fn client_access_is_checked_for_the_requester_and_the_audience_of_an_excha
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_access_refuses_in_the_browser_and_offers_another_user() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {

@@ -76,7 +76,7 @@ async fn client_access_follows_renames_and_guards_the_names_it_lists() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn client_access_is_validated_kept_from_registrants_and_portable() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {

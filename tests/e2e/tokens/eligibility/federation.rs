@@ -15,7 +15,7 @@ use crate::{
 
 const NEW_PASSWORD: [(&str, &str); 2] = [("password-new", "a new one"), ("password-confirm", "a new one")];
 
-#[tokio::test]
+#[crate::ci_test]
 async fn eligibility_federated_users_get_no_password_by_email_until_they_are_unlinked() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;

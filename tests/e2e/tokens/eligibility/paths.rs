@@ -223,7 +223,7 @@ async fn shop<'a>(realm: &'a Realm<'a>) -> Result<Shop<'a>> {
     Ok(shop)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn eligibility_is_checked_on_every_path_for_every_cause() -> Result<()> {
     let channel = CibaChannel::start().await?;
     let keyraft = ciba::server(&channel).await?;

@@ -35,7 +35,7 @@ async fn shop<'a>(realm: &'a Realm<'a>) -> Result<Shop<'a>> {
     Shop::open_with(realm, "shop", client).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn claims_hook_is_called_once_for_every_kind_of_response() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, hook) = realm_with_hook(&keyraft).await?;
@@ -82,7 +82,7 @@ async fn claims_hook_is_called_once_for_every_kind_of_response() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn failing_claims_hook_refuses_and_spends_no_refresh_token() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, hook) = realm_with_hook(&keyraft).await?;
@@ -111,7 +111,7 @@ async fn failing_claims_hook_refuses_and_spends_no_refresh_token() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn concurrent_refreshes_with_a_claims_hook_rotate_once() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, _hook) = realm_with_hook(&keyraft).await?;
@@ -125,7 +125,7 @@ async fn concurrent_refreshes_with_a_claims_hook_rotate_once() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn claims_hook_writes_no_protected_or_oversized_claims() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, hook) = realm_with_hook(&keyraft).await?;
@@ -147,7 +147,7 @@ async fn claims_hook_writes_no_protected_or_oversized_claims() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn claims_hook_is_mapped_by_administrators_and_not_by_registrants() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, _hook) = realm_with_hook(&keyraft).await?;

@@ -13,7 +13,7 @@ use crate::{
 
 const LIST: &str = "var all = new java.util.ArrayList(); all.add('1'); all.add('2'); exports = all;";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn script_mappers_follow_their_configuration() -> Result<()> {
     let edit = "token.setOtherClaims('seen', token.getOtherClaims().get('email')); token.getOtherClaims().remove('email');";
     let scripts = Scripts::new()
@@ -51,7 +51,7 @@ async fn script_mappers_follow_their_configuration() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn script_mapper_knows_the_class_of_its_token_and_the_bearer_token() -> Result<()> {
     let kind = "token instanceof org.keycloak.representations.AccessToken";
     let bearer = "org.keycloak.authorization.util.Tokens.getAccessToken(keycloakSession).preferredUsername";
@@ -77,7 +77,7 @@ async fn script_mapper_knows_the_class_of_its_token_and_the_bearer_token() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn script_mapper_writes_no_standard_field_of_the_response_in_any_case() -> Result<()> {
     let keyraft = Scripts::new().mapper("text.js", "'forged'").start().await?;
     let realm = keyraft.realm("scripted", json!({})).await?;
@@ -114,7 +114,7 @@ async fn failing_script_mapper_refuses_and_its_event_names_the_cause() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn script_that_is_not_deployed_or_is_in_the_realm_is_skipped() -> Result<()> {
     let keyraft = Scripts::new().mapper("real.js", "'deployed'").start().await?;
     let realm = keyraft.realm("scripted", json!({})).await?;
@@ -134,7 +134,7 @@ async fn script_that_is_not_deployed_or_is_in_the_realm_is_skipped() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_script_mapper_writes_one_attribute_or_one_for_each_value() -> Result<()> {
     let keyraft = Scripts::new().saml_mapper("one.js", LIST).saml_mapper("each.js", LIST).start().await?;
     let realm = keyraft.realm("scripted", json!({})).await?;

@@ -32,7 +32,7 @@ async fn upload(realm: &Realm<'_>, path: &str, values: &str, file: &[u8]) -> Res
     send(request.bearer_auth(keyraft.token().await?), &fields, file).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn keystore_upload_replaces_the_keys_of_a_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("keystore-upload", json!({})).await?;

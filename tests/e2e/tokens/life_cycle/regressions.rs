@@ -20,7 +20,7 @@ async fn check(cases: &[&[steps::Step]]) -> Result<()> {
         .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn what_came_through_a_provider_ends_with_the_link() -> Result<()> {
     check(&[
         &[
@@ -40,7 +40,7 @@ async fn what_came_through_a_provider_ends_with_the_link() -> Result<()> {
     .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn impersonated_sessions_end_with_the_impersonator() -> Result<()> {
     check(&[
         &[Get(Uma, ImpersonatedBy(Ivy), OfflineToken(Shop)), Offboard(Ivy), Enable(User(Ivy))],
@@ -51,7 +51,7 @@ async fn impersonated_sessions_end_with_the_impersonator() -> Result<()> {
     .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn former_member_loses_a_members_only_application() -> Result<()> {
     check(&[
         &[Get(Uma, Password, OfflineToken(Club)), Remove(Membership(Uma)), Invite(Uma)],
@@ -64,7 +64,7 @@ async fn former_member_loses_a_members_only_application() -> Result<()> {
     .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn lower_not_before_time_or_restored_client_revives_nothing() -> Result<()> {
     check(&[
         &[Get(Uma, Password, Key(Shop)), RaiseNotBefore(Client(Shop)), Apply],
@@ -83,7 +83,7 @@ async fn lower_not_before_time_or_restored_client_revives_nothing() -> Result<()
     .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn emailed_links_end_with_their_users_access() -> Result<()> {
     check(&[
         &[Get(Uma, Email, ResetLink), Offboard(Uma), Enable(User(Uma))],
@@ -94,7 +94,7 @@ async fn emailed_links_end_with_their_users_access() -> Result<()> {
     .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn leaver_stays_blocked() -> Result<()> {
     check(&[
         &[Offboard(Uma), Apply, Get(Uma, Password, Session)],
@@ -103,7 +103,7 @@ async fn leaver_stays_blocked() -> Result<()> {
     .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sign_out_ends_a_key_from_the_second_of_a_not_before_time() -> Result<()> {
     check(&[&[RaiseNotBefore(Realm), Get(Uma, Password, Key(Shop)), SignOut(Uma)]]).await
 }

@@ -48,7 +48,7 @@ impl Shop {
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn groups_of_an_organization_stay_its_own_with_their_members_and_roles() -> Result<()> {
     let below = json!([{ "id": "night", "name": "night", "realmRoles": ["guard"] }]);
     let shop = Shop::with(json!({
@@ -74,7 +74,7 @@ async fn groups_of_an_organization_stay_its_own_with_their_members_and_roles() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn two_groups_of_one_path_keep_their_own_members() -> Result<()> {
     let shop = Shop::with(json!({
         "groups": [{ "id": "flat", "name": "a/b" }, { "name": "a", "subGroups": [{ "id": "deep", "name": "b" }] }],
@@ -91,7 +91,7 @@ async fn two_groups_of_one_path_keep_their_own_members() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn path_that_two_groups_have_is_refused_only_where_a_user_names_it() -> Result<()> {
     let site = Site::new()?;
     let groups = json!([{ "name": "a/b" }, { "name": "a", "subGroups": [{ "name": "b" }] }]);
@@ -105,7 +105,7 @@ fn path_that_two_groups_have_is_refused_only_where_a_user_names_it() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn steps_keep_their_own_configurations_of_one_alias() -> Result<()> {
     let config =
         |id: &str, alias: &str| json!({ "id": id, "alias": alias, "config": { "condUserRole": id } });
@@ -128,7 +128,7 @@ async fn steps_keep_their_own_configurations_of_one_alias() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn users_with_duplicate_emails_survive_backup_and_restore() -> Result<()> {
     let users = ["alice", "bob"].map(|name| json!({ "username": name, "email": "home@x.org" }));
     let shop = Shop::with(json!({ "duplicateEmailsAllowed": true, "users": users })).await?;
@@ -140,7 +140,7 @@ async fn users_with_duplicate_emails_survive_backup_and_restore() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn realm_cannot_be_renamed_to_a_name_that_import_rejects() -> Result<()> {
     let shop = Shop::with(json!({})).await?;
 

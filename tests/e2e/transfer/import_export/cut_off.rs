@@ -90,7 +90,7 @@ async fn a_realm_created_with_keys_refuses_their_revoked_token_and_used_link() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_added_key_voids_only_what_it_signed_earlier() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("moved", settings()).await?;
@@ -112,7 +112,7 @@ async fn an_added_key_voids_only_what_it_signed_earlier() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn both_import_commands_void_earlier_tokens_and_export_no_cut_off() -> Result<()> {
     let site = Site::new()?;
     let before = now()? - 1;
@@ -139,7 +139,7 @@ async fn both_import_commands_void_earlier_tokens_and_export_no_cut_off() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_imported_export_refuses_only_older_assertions_proofs_and_otps() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let mut export = settings();

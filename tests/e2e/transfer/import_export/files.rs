@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::site::{Site, sign_in};
 use crate::{operations::start_and_stop::RESCUE, support::leaves::differences};
 
-#[tokio::test]
+#[crate::ci_test]
 async fn keycloak_export_imports_signs_in_and_exports_unchanged() -> Result<()> {
     let site = Site::new()?;
     let given: Value = serde_json::from_str(include_str!("../../../fixtures/rich-realm.json"))?;
@@ -24,7 +24,7 @@ async fn keycloak_export_imports_signs_in_and_exports_unchanged() -> Result<()> 
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn placeholder_default_is_reported_and_used_only_for_an_unset_variable() -> Result<()> {
     let site = Site::new()?;
     let realm = json!({ "realm": "shop", "clients": [{ "clientId": "till", "secret": "${TILL:changeme}" }] });
@@ -39,7 +39,7 @@ fn placeholder_default_is_reported_and_used_only_for_an_unset_variable() -> Resu
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn users_of_an_export_are_not_substituted_and_get_no_advice() -> Result<()> {
     // The larger number is streamed.
     for count in [1, 2_001] {
@@ -77,7 +77,7 @@ fn a_literal_import_does_not_advise_setting_variables() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn an_export_warns_of_protections_that_keycloak_ignores() -> Result<()> {
     let site = Site::new()?;
     let clients = json!([{ "clientId": "till", "attributes": { "keyraft.access.groups": "/staff" } }]);
@@ -91,7 +91,7 @@ fn an_export_warns_of_protections_that_keycloak_ignores() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn backup_is_restored_exactly() -> Result<()> {
     let site = Site::new()?;
     let clients = json!([{ "clientId": "till", "secret": "ab${cd}e" }]);
@@ -106,7 +106,7 @@ fn backup_is_restored_exactly() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn federated_users_in_files_of_their_own_are_kept_reported_and_exported() -> Result<()> {
     let site = Site::new()?;
     let people = json!([{ "id": "f:ldap:x" }]);
@@ -123,7 +123,7 @@ fn federated_users_in_files_of_their_own_are_kept_reported_and_exported() -> Res
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn an_export_over_an_earlier_one_leaves_neither_its_users_nor_its_modes() -> Result<()> {
     let site = Site::new()?;
     site.import(&json!({ "realm": "shop", "users": [{ "username": "alice" }] }))?;
@@ -141,7 +141,7 @@ fn an_export_over_an_earlier_one_leaves_neither_its_users_nor_its_modes() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn broken_file_at_first_start_leaves_no_administrator_with_an_unknown_password() -> Result<()> {
     let site = Site::new()?;
     let lost = json!({ "realm": "shop", "users": [{ "username": "alice", "groups": ["/no"] }] });
@@ -161,7 +161,7 @@ async fn broken_file_at_first_start_leaves_no_administrator_with_an_unknown_pass
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn imported_master_gets_the_bootstrap_administrator_unless_it_has_users() -> Result<()> {
     let old = Site::new()?;
     old.import(&json!({ "realm": "shop" }))?;
@@ -178,7 +178,7 @@ async fn imported_master_gets_the_bootstrap_administrator_unless_it_has_users() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn imported_master_without_roles_can_be_administered() -> Result<()> {
     let site = Site::new()?;
     site.write("data/import/master-realm.json", &json!({ "realm": "master", "enabled": true }))?;
@@ -193,7 +193,7 @@ async fn imported_master_without_roles_can_be_administered() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn import_error_names_the_invalid_user() -> Result<()> {
     let site = Site::new()?;
     let alice = json!({ "username": "alice", "email": "a@x.org" });
@@ -214,7 +214,7 @@ fn import_error_names_the_invalid_user() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn mistaken_input_is_rejected_and_replaces_nothing() -> Result<()> {
     let site = Site::new()?;
     site.import(&json!({ "realm": "shop", "users": [{ "username": "alice" }] }))?;
@@ -235,7 +235,7 @@ fn mistaken_input_is_rejected_and_replaces_nothing() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn empty_export_is_an_error() -> Result<()> {
     let site = Site::new()?;
 
@@ -247,7 +247,7 @@ fn empty_export_is_an_error() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn uma_role_that_a_user_of_a_file_names_is_no_default_role() -> Result<()> {
     let site = Site::new()?;
     site.import(

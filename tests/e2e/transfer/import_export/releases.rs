@@ -23,7 +23,7 @@ fn realm() -> Value {
     })
 }
 
-#[test]
+#[crate::ci_test]
 fn links_and_protections_of_26_8_survive_a_backup() -> Result<()> {
     let site = Site::new()?;
     let report = site.import(&realm())?;

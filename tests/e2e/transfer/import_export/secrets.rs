@@ -55,7 +55,7 @@ async fn a_realm_is_shown_without_its_secrets_and_keeps_them_when_it_is_put_back
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_database_holds_no_secret_in_clear() -> Result<()> {
     let site = Site::new()?;
     let (server, keyraft) = serve(&site).await?;

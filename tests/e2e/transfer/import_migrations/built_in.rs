@@ -41,7 +41,7 @@ async fn a_built_in_role_joins_the_default_role_only_if_the_import_creates_it() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn built_in_clients_keep_their_roles_beside_those_of_the_file() -> Result<()> {
     let keyraft = keyraft().await?;
     let file = json!({
@@ -69,7 +69,7 @@ async fn built_in_clients_keep_their_roles_beside_those_of_the_file() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn otp_in_required_credentials_requires_otp_of_every_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("required", json!({"requiredCredentials": ["password", "otp"]})).await?;

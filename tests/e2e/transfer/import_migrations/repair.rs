@@ -61,7 +61,7 @@ async fn an_old_master_realm_is_migrated_and_admits_its_administrators() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn repair_ends_a_lockout_while_the_server_runs() -> Result<()> {
     let site = Site::new()?;
     site.import(&old_realm("master", CURRENT))?;
@@ -80,7 +80,7 @@ async fn repair_ends_a_lockout_while_the_server_runs() -> Result<()> {
         .await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn bootstrap_admin_repairs_a_master_realm_that_would_lock_the_new_administrator_out() -> Result<()> {
     let site = Site::new()?;
     site.import(&old_realm("master", CURRENT))?;
@@ -91,7 +91,7 @@ async fn bootstrap_admin_repairs_a_master_realm_that_would_lock_the_new_administ
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn repair_makes_the_changes_of_an_import_once_and_keeps_users_and_ids() -> Result<()> {
     let site = Site::new()?;
     let imported = site.import(&old_realm("twin", "17.0.1"))?;
@@ -124,7 +124,7 @@ fn repair_makes_the_changes_of_an_import_once_and_keeps_users_and_ids() -> Resul
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn the_report_names_an_untranslated_locale_and_an_unsupported_key() -> Result<()> {
     let key = json!({"name": "short", "providerId": "rsa-generated", "config": {"keySize": ["1024"]}});
 

@@ -21,7 +21,7 @@ pub(super) const SETTINGS: [(&str, &str); 5] = [
     PASSWORD,
 ];
 
-#[tokio::test]
+#[crate::ci_test]
 async fn listed_sessions_move_and_ended_ones_and_the_commands_own_do_not() -> Result<()> {
     let old = Folder::new()?;
     let new = Folder::new()?;
@@ -106,7 +106,7 @@ async fn a_final_run_fails_while_sessions_are_used_and_can_be_repeated() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn incomplete_export_blocks_the_check_and_the_final_run_and_removes_nobody() -> Result<()> {
     let folder = Folder::new()?;
     let keycloak = in_process(&[]).await?;

@@ -31,7 +31,7 @@ async fn a_real_export_is_ready_and_the_check_creates_no_file() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn each_blocker_has_its_remedy_and_a_broken_realm_hides_no_other() -> Result<()> {
     let folder = Folder::new()?;
     let [mut custom, mut invalid, fine] = ["a", "b", "d"].map(exported);
@@ -74,7 +74,7 @@ async fn each_blocker_has_its_remedy_and_a_broken_realm_hides_no_other() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_running_server_is_compared_with_the_settings_and_keeps_no_session() -> Result<()> {
     let folder = Folder::new()?;
     let keycloak = in_process(&["--features=token-exchange"]).await?;
@@ -111,7 +111,7 @@ async fn a_running_server_is_compared_with_the_settings_and_keeps_no_session() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn check_names_refused_addresses_secrets_in_use_and_unknown_fields() -> Result<()> {
     let folder = Folder::new()?;
     let mut realm = exported("shop");

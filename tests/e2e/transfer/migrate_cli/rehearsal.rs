@@ -31,7 +31,7 @@ fn assert_listed(findings: &Value, list: &str, part: &str) {
     assert!(lines.any(|line| line.contains(part)), "{list} lacks {part}: {findings:#}");
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rehearsal_hashes_a_password_under_each_realms_policy() -> Result<()> {
     let folder = Folder::new()?;
     let [mut older, mut costly] = ["a", "b"].map(exported);
@@ -48,7 +48,7 @@ async fn rehearsal_hashes_a_password_under_each_realms_policy() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rehearsal_names_the_clients_that_get_no_token_or_assertion() -> Result<()> {
     let folder = Folder::new()?;
     let team = "user.getFirstAttribute('team').toUpperCase()";
@@ -93,7 +93,7 @@ async fn rehearsal_names_the_clients_that_get_no_token_or_assertion() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rehearsal_connects_to_no_other_system_and_says_so() -> Result<()> {
     let folder = Folder::new()?;
     let listener = TcpListener::bind("127.0.0.1:0")?;
@@ -131,7 +131,7 @@ async fn rehearsal_connects_to_no_other_system_and_says_so() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn check_names_unrendered_secrets_without_their_values() -> Result<()> {
     let folder = Folder::new()?;
     let mut realm = exported("shop");

@@ -53,7 +53,7 @@ async fn check_and_import_name_the_defects_of_the_scripts_that_a_realm_uses() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn run_moves_a_realm_with_a_faulty_script_and_names_it() -> Result<()> {
     let old = Folder::new()?;
     let new = Folder::new()?;

@@ -27,7 +27,7 @@ fn has_note(report: &Report, part: &str) -> bool {
     report.realms[0].notes.iter().any(|note| note.contains(part))
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[crate::ci_test(flavor = "multi_thread")]
 async fn tokens_and_invitations_follow_keycloak_through_repeated_runs() -> Result<()> {
     let Some(moving) = Move::from_database().await? else { return Ok(()) };
     let run = async || moving.run().await.map(|report| STEPS.map(|step| counts(&report, step)));
@@ -56,7 +56,7 @@ async fn tokens_and_invitations_follow_keycloak_through_repeated_runs() -> Resul
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[crate::ci_test(flavor = "multi_thread")]
 async fn rows_that_cannot_move_are_counted_and_too_many_are_refused() -> Result<()> {
     let Some(moving) = Move::from_database().await? else { return Ok(()) };
     moving.sql(
@@ -87,7 +87,7 @@ async fn rows_that_cannot_move_are_counted_and_too_many_are_refused() -> Result<
     moving.refusal("more than 1000 initial access tokens").await.map(drop)
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[crate::ci_test(flavor = "multi_thread")]
 async fn keycloak_26_0_needs_no_later_table_or_column() -> Result<()> {
     let Some(mut moving) = Move::from_database().await? else { return Ok(()) };
     moving.events = true;
@@ -105,7 +105,7 @@ async fn keycloak_26_0_needs_no_later_table_or_column() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[crate::ci_test(flavor = "multi_thread")]
 async fn events_are_copied_once_on_request_and_never_removed() -> Result<()> {
     let Some(mut moving) = Move::from_database().await? else { return Ok(()) };
     moving.sql(
@@ -140,7 +140,7 @@ async fn events_are_copied_once_on_request_and_never_removed() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[crate::ci_test(flavor = "multi_thread")]
 async fn resource_servers_are_written_where_they_differ() -> Result<()> {
     let Some(moving) = Move::from_database().await? else { return Ok(()) };
     let tables = ["scope", "resource", "policy", "perm_ticket"]
@@ -164,7 +164,7 @@ async fn resource_servers_are_written_where_they_differ() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[crate::ci_test(flavor = "multi_thread")]
 async fn each_finished_run_has_an_admin_event_and_the_console_shows_the_last() -> Result<()> {
     let data = Folder::new()?;
     let mut moving = Move::from_export().await?;
@@ -201,7 +201,7 @@ async fn each_finished_run_has_an_admin_event_and_the_console_shows_the_last() -
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[crate::ci_test(flavor = "multi_thread")]
 async fn scheduled_workflow_steps_move_with_their_times() -> Result<()> {
     let Some(moving) = Move::from_database().await? else { return Ok(()) };
     moving.edit_export(|realm| realm["components"][WORKFLOW] = components()[WORKFLOW].clone())?;

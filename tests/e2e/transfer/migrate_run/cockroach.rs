@@ -5,7 +5,7 @@ use keyraft_store::DbSettings;
 
 use super::Move;
 
-#[tokio::test]
+#[crate::ci_test]
 async fn run_reads_keycloak_on_cockroachdb_from_a_historical_snapshot_without_truncation() -> Result<()> {
     let Some(mut this) = Move::from_database().await? else { return Ok(()) };
     let keycloak = this.keycloak.take().context("it has a database")?.behind_cockroach_proxy()?;

@@ -20,7 +20,7 @@ async fn assert_nothing_written(it: &Move) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn an_outdated_export_is_refused_with_its_differences_and_no_secret() -> Result<()> {
     let Some(it) = Move::from_database().await? else { return Ok(()) };
     let changes = [
@@ -65,7 +65,7 @@ async fn an_outdated_export_is_refused_with_its_differences_and_no_secret() -> R
     assert_nothing_written(&it).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_masked_partial_or_handwritten_export_is_refused() -> Result<()> {
     let it = Move::from_export().await?;
     for other in ["master", "strict", "upstream"] {
@@ -84,7 +84,7 @@ async fn a_masked_partial_or_handwritten_export_is_refused() -> Result<()> {
     assert_nothing_written(&it).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_final_run_needs_a_stopped_keycloak_and_is_not_repeated_without_replace() -> Result<()> {
     let Some(mut it) = Move::from_database().await? else { return Ok(()) };
     let url = format!("{}&application_name=PostgreSQL%20JDBC%20Driver", it.keycloak()?.url());
@@ -110,7 +110,7 @@ async fn a_final_run_needs_a_stopped_keycloak_and_is_not_repeated_without_replac
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn master_is_replaced_only_while_it_is_as_a_first_start_left_it() -> Result<()> {
     let mut it = Move::from_export().await?;
     it.run().await?;
@@ -130,7 +130,7 @@ async fn master_is_replaced_only_while_it_is_as_a_first_start_left_it() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_jdbc_url_names_the_schema_and_the_snapshot_ignores_later_changes() -> Result<()> {
     let Some(it) = Move::from_database().await? else { return Ok(()) };
     it.sql("ALTER SCHEMA public RENAME TO sso")?;

@@ -13,7 +13,7 @@ const TO_26_8: &str = "UPDATE migration_model SET version = '26.8.2'; \
     ALTER TABLE offline_user_session ADD session_bucket SMALLINT NOT NULL DEFAULT 0, \
         ADD last_session_refresh_coarse BIGINT NOT NULL DEFAULT 0";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn lockouts_of_26_8_move_until_they_end_or_keycloak_clears_them() -> Result<()> {
     let Some(it) = Move::from_database().await? else { return Ok(()) };
     it.sql(TO_26_8)?;
@@ -40,7 +40,7 @@ async fn lockouts_of_26_8_move_until_they_end_or_keycloak_clears_them() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn newer_database_needs_the_option_and_every_column_that_is_read() -> Result<()> {
     let Some(mut it) = Move::from_database().await? else { return Ok(()) };
     it.sql(TO_26_8)?;

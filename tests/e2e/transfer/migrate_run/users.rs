@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::Move;
 
-#[tokio::test]
+#[crate::ci_test]
 async fn users_from_the_database_equal_those_of_the_export() -> Result<()> {
     let Some(streamed) = Move::from_database().await? else { return Ok(()) };
     let exported = Move::from_export().await?;
@@ -30,7 +30,7 @@ async fn users_from_the_database_equal_those_of_the_export() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_repeat_follows_swapped_names_across_pages_in_another_collation() -> Result<()> {
     let Some(it) = Move::from_database().await? else { return Ok(()) };
     it.sql(
@@ -59,7 +59,7 @@ async fn a_repeat_follows_swapped_names_across_pages_in_another_collation() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_repeat_undoes_changes_on_keyraft_even_if_the_users_version_stays() -> Result<()> {
     let it = Move::from_export().await?;
     it.edit_export(|realm| {
@@ -91,7 +91,7 @@ async fn a_repeat_undoes_changes_on_keyraft_even_if_the_users_version_stays() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn a_repeat_replaces_settings_and_leaves_the_users_of_a_large_export() -> Result<()> {
     let it = Move::from_export().await?;
     let many = (0..2_001).map(|n| json!({"id": format!("id-{n}"), "username": format!("u{n}")}));
@@ -114,7 +114,7 @@ async fn a_repeat_replaces_settings_and_leaves_the_users_of_a_large_export() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unusual_rows_are_read_as_keycloak_reads_them_or_reported() -> Result<()> {
     let Some(it) = Move::from_database().await? else { return Ok(()) };
     it.sql(
@@ -146,7 +146,7 @@ async fn unusual_rows_are_read_as_keycloak_reads_them_or_reported() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn the_federated_storage_of_an_ldap_provider_moves_from_an_older_schema() -> Result<()> {
     const STORAGE: &str = "org.keycloak.storage.UserStorageProvider";
     let Some(it) = Move::from_database().await? else { return Ok(()) };

@@ -110,7 +110,7 @@ async fn keycloaks_cookie_opens_only_a_migrated_session_and_is_replaced() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn later_logins_logouts_events_and_the_console_use_keycloaks_id() -> Result<()> {
     let server = Server::start().await?;
     let moved = server.realm(json!({ "eventsEnabled": true })).await?;
@@ -150,7 +150,7 @@ async fn later_logins_logouts_events_and_the_console_use_keycloaks_id() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_signs_on_and_out_with_keycloaks_session_index() -> Result<()> {
     let server = Server::start().await?;
     let moved = server.realm(json!({})).await?;
@@ -169,7 +169,7 @@ async fn saml_signs_on_and_out_with_keycloaks_session_index() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn open_form_starts_again_with_pkce_and_nonce_and_is_checked_anew() -> Result<()> {
     let server = Server::start().await?;
     let moved = server.realm(json!({})).await?;
@@ -212,7 +212,7 @@ async fn open_form_starts_again_with_pkce_and_nonce_and_is_checked_anew() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn open_saml_form_starts_again_and_answers_the_same_request() -> Result<()> {
     let server = Server::start().await?;
     let moved = server.realm(json!({})).await?;

@@ -17,7 +17,7 @@ use crate::{
     support::shop::{Shop, claims},
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn tokens_find_their_session_with_any_subject_and_keep_its_id() -> Result<()> {
     let server = Server::start().await?;
     let moved = server.realm(json!({})).await?;
@@ -64,7 +64,7 @@ async fn tokens_find_their_session_with_any_subject_and_keep_its_id() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn older_token_formats_work_only_for_migrated_sessions() -> Result<()> {
     let server = Server::start().await?;
     let moved = server.realm(json!({})).await?;
@@ -112,7 +112,7 @@ async fn older_token_formats_work_only_for_migrated_sessions() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn keycloaks_tokens_keep_their_audience_and_the_chosen_organization() -> Result<()> {
     let server = Server::start().await?;
     let mut moved = server.realm(json!({ "organizationsEnabled": true })).await?;
@@ -148,7 +148,7 @@ async fn keycloaks_tokens_keep_their_audience_and_the_chosen_organization() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn keycloaks_tokens_are_refused_if_the_chosen_organization_is_unknown() -> Result<()> {
     let server = Server::start().await?;
     let mut moved = server.realm(json!({ "organizationsEnabled": true })).await?;
@@ -196,7 +196,7 @@ async fn keycloaks_tokens_are_refused_if_the_chosen_organization_is_unknown() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn rotation_continues_keycloaks_chains_and_counts_parallel_uses() -> Result<()> {
     let server = Server::start().await?;
     let moved = server.realm(json!({ "revokeRefreshToken": true })).await?;
@@ -271,7 +271,7 @@ async fn apis_and_back_channel_logout_use_keycloaks_id() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn hs256_registration_token_works_only_in_a_migrated_realm() -> Result<()> {
     let server = Server::start().await?;
     let moved = server

@@ -25,7 +25,7 @@ fn files_in(site: &Site, folder: &str) -> Result<Vec<PathBuf>> {
     std::fs::read_dir(site.path(folder))?.map(|entry| Ok(entry?.path())).collect()
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn streamed_users_survive_import_and_export_with_all_their_data() -> Result<()> {
     let site = Site::new()?;
     let zoe = json!({
@@ -69,7 +69,7 @@ async fn streamed_users_survive_import_and_export_with_all_their_data() -> Resul
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn a_fault_in_the_last_user_is_named_and_changes_nothing() -> Result<()> {
     let site = Site::new()?;
     site.import(&json!({ "realm": "shop", "users": [{ "username": "alice" }] }))?;
@@ -91,7 +91,7 @@ fn a_fault_in_the_last_user_is_named_and_changes_nothing() -> Result<()> {
     site.ends(1, "export --realm bank --file bank.json", &[]).map(drop)
 }
 
-#[test]
+#[crate::ci_test]
 fn a_streamed_export_keeps_users_who_share_an_email_address() -> Result<()> {
     let mut given = realm(&[json!({ "username": "z", "email": "u7@x.org" })]);
     given["keycloakVersion"] = json!("26.7.3");
@@ -102,7 +102,7 @@ fn a_streamed_export_keeps_users_who_share_an_email_address() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn a_failed_export_leaves_the_earlier_one_as_it_was() -> Result<()> {
     let site = Site::new()?;
     // The second realm's name is too long for a file, which shows only after the first is written.

@@ -14,7 +14,7 @@ fn realm(name: &str, client_id: &str) -> Value {
     json!({ "realm": name, "enabled": true, "sslRequired": "none", "clients": clients })
 }
 
-#[test]
+#[crate::ci_test]
 fn the_import_command_replaces_and_reports_masked_secrets() -> Result<()> {
     let site = Site::new()?;
     let mut given = realm("shop", "till");

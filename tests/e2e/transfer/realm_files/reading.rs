@@ -23,7 +23,7 @@ fn old_user(name: &str) -> Value {
     json!({ "username": name, "enabled": true, "id": null, "attributes": attributes, "credentials": [null, password] })
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn import_and_admin_api_interpret_values_identically() -> Result<()> {
     let realm = |name: &str| {
         json!({
@@ -68,7 +68,7 @@ async fn import_and_admin_api_interpret_values_identically() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn an_old_otp_credential_keeps_its_digits() -> Result<()> {
     let site = Site::new()?;
     let otp = json!({ "type": "totp", "hashedSaltedValue": "seed", "digits": 8, "period": 60 });
@@ -81,7 +81,7 @@ fn an_old_otp_credential_keeps_its_digits() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn a_kubernetes_volume_is_read_once_through_its_links() -> Result<()> {
     let site = Site::new()?;
     let resource = "apiVersion: k8s.keycloak.org/v2alpha1\nkind: KeycloakRealmImport\nspec:\n  realm:\n    \
@@ -103,7 +103,7 @@ fn a_kubernetes_volume_is_read_once_through_its_links() -> Result<()> {
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn a_reference_to_something_missing_is_named_with_its_line() -> Result<()> {
     let site = Site::new()?;
     for (rest, part) in [

@@ -55,7 +55,7 @@ async fn auto_link_needs_a_match_that_both_sides_have_verified() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn auto_link_respects_disabled_users_and_lockouts() -> Result<()> {
     let keyraft = keyraft().await?;
     let flow = "A idp-create-user-if-unique, A idp-auto-link, A idp-username-password-form";

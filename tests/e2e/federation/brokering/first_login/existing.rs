@@ -26,7 +26,7 @@ async fn give_password(agent: &mut Agent, page: &Answer, person: &Person) -> Res
     submit(agent, page, &[("username", &person.name), ("password", &person.password)]).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn first_login_links_the_user_who_gives_their_password_and_otp() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("first-login-password", json!({ "eventsEnabled": true })).await?;
@@ -74,7 +74,7 @@ async fn first_login_links_the_user_who_gives_their_password_and_otp() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn first_login_links_by_an_emailed_link_once_in_either_browser() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -145,7 +145,7 @@ async fn first_login_emails_no_link_to_the_unverified_address_of_an_account_in_u
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn first_login_replaces_a_link_after_confirmation_and_proof() -> Result<()> {
     let keyraft = keyraft().await?;
     let flow = "R idp-detect-existing-broker-user, R idp-confirm-override-link, R idp-username-password-form";
@@ -169,7 +169,7 @@ async fn first_login_replaces_a_link_after_confirmation_and_proof() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn first_login_needs_a_new_emailed_link_after_unlinking() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -195,7 +195,7 @@ async fn first_login_needs_a_new_emailed_link_after_unlinking() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn refused_link_of_a_first_login_names_the_cause_and_the_way_on() -> Result<()> {
     let keyraft = crate::in_process(&[]).await?;
     let mailbox = Mailbox::start().await?;

@@ -33,7 +33,7 @@ async fn password_grant(shop: &Shop<'_>, name: &str, password: &str) -> Result<u
     Ok(shop.token(&[("grant_type", "password"), ("username", name), ("password", password)]).await?.status)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn mit_kerberos_signs_in_by_curl_and_by_password() -> Result<()> {
     let Some(mut kdc) = MitKdc::if_full().await? else { return Ok(()) };
     for name in ["alice", "bob", "bob/admin"] {

@@ -89,7 +89,7 @@ async fn ldap_components_get_keycloaks_default_mappers_and_validation() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn ldap_connection_test_answers_like_keycloak_and_keeps_the_stored_password() -> Result<()> {
     let (Some(mut ldap), keyraft) = (OpenLdap::start().await?, keyraft().await?) else { return Ok(()) };
     let lab = Lab::new(&keyraft, &ldap, "sync-test", json!({})).await?;

@@ -64,7 +64,7 @@ async fn console_adds_tests_and_syncs_an_ldap_provider() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn shared_email_address_is_named_in_the_sync_result_but_not_in_the_event() -> Result<()> {
     let (Some(ldap), keyraft) = (OpenLdap::start().await?, keyraft().await?) else { return Ok(()) };
     let second = people(&ldap, 2)?.remove(1);

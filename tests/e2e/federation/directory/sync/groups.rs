@@ -26,7 +26,7 @@ impl Lab<'_> {
     }
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn ldap_groups_keep_their_hierarchy_and_follow_the_directory() -> Result<()> {
     let (Some(ldap), keyraft) = (OpenLdap::start().await?, keyraft().await?) else { return Ok(()) };
     let dns = people(&ldap, 12)?;
@@ -99,7 +99,7 @@ async fn ldap_groups_keep_their_hierarchy_and_follow_the_directory() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn ldap_groups_are_found_by_member_of_and_by_uid_and_imported_once() -> Result<()> {
     let (Some(ldap), keyraft) = (OpenLdap::start().await?, keyraft().await?) else { return Ok(()) };
     let dns = people(&ldap, 6)?;
@@ -140,7 +140,7 @@ async fn ldap_groups_are_found_by_member_of_and_by_uid_and_imported_once() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn ldap_only_groups_are_written_to_the_directory() -> Result<()> {
     let (Some(ldap), keyraft) = (OpenLdap::start().await?, keyraft().await?) else { return Ok(()) };
     let dns = people(&ldap, 1)?;
@@ -192,7 +192,7 @@ async fn ldap_only_groups_are_written_to_the_directory() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn ldap_sync_keeps_and_reports_a_missing_group_that_a_rule_depends_on() -> Result<()> {
     let (Some(ldap), keyraft) = (OpenLdap::start().await?, keyraft().await?) else { return Ok(()) };
     ldap.group("staff", &[])?;
@@ -216,7 +216,7 @@ async fn ldap_sync_keeps_and_reports_a_missing_group_that_a_rule_depends_on() ->
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn ldap_members_of_groups_and_roles_include_those_not_yet_imported() -> Result<()> {
     let (Some(mut ldap), keyraft) = (OpenLdap::start().await?, keyraft().await?) else { return Ok(()) };
     let dns = people(&ldap, 4)?;

@@ -83,7 +83,7 @@ async fn entry_that_is_renamed_in_the_directory_keeps_its_members_under_the_rule
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn renamed_or_replaced_parent_keeps_the_rule_of_its_subgroup_and_a_plain_entry_is_a_new_group()
 -> Result<()> {
     let Some(ldap) = OpenLdap::start().await? else { return Ok(()) };
@@ -118,7 +118,7 @@ async fn renamed_or_replaced_parent_keeps_the_rule_of_its_subgroup_and_a_plain_e
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn ldap_group_that_a_rule_depends_on_keeps_the_name_and_place_of_its_entry() -> Result<()> {
     let Some(ldap) = OpenLdap::start().await? else { return Ok(()) };
     let keyraft = keyraft().await?;
@@ -153,7 +153,7 @@ async fn ldap_group_that_a_rule_depends_on_keeps_the_name_and_place_of_its_entry
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn ldap_role_that_a_rule_depends_on_keeps_the_name_of_its_entry() -> Result<()> {
     let Some(mut ldap) = OpenLdap::start().await? else { return Ok(()) };
     let keyraft = keyraft().await?;

@@ -10,7 +10,7 @@ use crate::{keyraft, support::shop::reply};
 
 const MAPPER: &str = "role-ldap-mapper";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn ldap_roles_follow_the_mode_of_their_mapper() -> Result<()> {
     let (Some(ldap), keyraft) = (OpenLdap::start().await?, keyraft().await?) else { return Ok(()) };
     let dns = people(&ldap, 2)?;

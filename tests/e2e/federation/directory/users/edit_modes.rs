@@ -27,7 +27,7 @@ async fn follow(shop: &Shop<'_>, link: &str, values: &[(&str, &str)]) -> Result<
     Ok((agent, page))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn directory_read_only_refuses_changes_and_unsynced_keeps_them_here() -> Result<()> {
     let Some((keyraft, ldap)) = start(&["alice"]).await? else { return Ok(()) };
     let realm = realm(&keyraft, "ldap-read-only", json!({})).await?;
@@ -79,7 +79,7 @@ async fn directory_read_only_refuses_changes_and_unsynced_keeps_them_here() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn directory_writable_takes_profiles_passwords_registrations_and_deletions() -> Result<()> {
     let Some((keyraft, ldap)) = start(&["alice"]).await? else { return Ok(()) };
     let mailbox = Mailbox::start().await?;
@@ -131,7 +131,7 @@ async fn directory_writable_takes_profiles_passwords_registrations_and_deletions
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn directory_forces_a_password_change_and_its_refusal_is_no_replay() -> Result<()> {
     let Some((keyraft, ldap)) = start(&["alice"]).await? else { return Ok(()) };
     let dn = OpenLdap::person_dn("alice");
@@ -192,7 +192,7 @@ async fn directory_attributes_are_not_unmanaged_ones_that_their_user_may_edit() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn directory_password_of_a_user_who_typed_their_address_does_not_survive_a_handover() -> Result<()> {
     for mode in ["WRITABLE", "UNSYNCED"] {
         let Some((keyraft, ldap)) = start(&["alice"]).await? else { return Ok(()) };

@@ -78,7 +78,7 @@ async fn listing_deletes_only_those_users_of_missing_entries_whom_nothing_restri
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn new_entry_or_name_of_a_blocked_user_is_refused_until_an_administrator_deletes_them() -> Result<()> {
     for (imports, new_name) in [("true", "ada"), ("false", "ada"), ("false", "adele")] {
         let Some((keyraft, ldap)) = start(&["ada", "zoe"]).await? else { return Ok(()) };

@@ -45,7 +45,7 @@ async fn directory_outage_refuses_only_its_users_and_counts_no_failure() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn directory_settings_that_hide_an_entry_never_delete_its_user() -> Result<()> {
     let Some((keyraft, ldap)) = start(&["alice", "bob"]).await? else { return Ok(()) };
     let realm = realm(&keyraft, "ldap-misconfigured", json!({})).await?;

@@ -48,7 +48,7 @@ async fn directory_users_of_an_export_keep_their_ids_and_stored_passwords() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn directory_without_import_has_keycloaks_ids_and_second_factors() -> Result<()> {
     let Some((keyraft, ldap)) = start(&["Alice", "bob", "carol"]).await? else { return Ok(()) };
     let file = json!({
@@ -80,7 +80,7 @@ async fn directory_without_import_has_keycloaks_ids_and_second_factors() -> Resu
     Ok(())
 }
 
-#[test]
+#[crate::ci_test]
 fn directory_users_without_import_are_exported_as_federated_users() -> Result<()> {
     let folder = Folder::new()?;
     let file = folder.path().join("shop.json");

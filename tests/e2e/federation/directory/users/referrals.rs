@@ -32,7 +32,7 @@ fn following(urls: &str) -> Value {
     })
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_behind_a_referral_signs_in_is_synchronized_and_is_changed_there() -> Result<()> {
     let Some((keyraft, near)) = start(&["ada"]).await? else { return Ok(()) };
     let far = far_server(&near, &["bob", "eve", "joe", "kim"]).await?;
@@ -66,7 +66,7 @@ async fn user_behind_a_referral_signs_in_is_synchronized_and_is_changed_there() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_behind_a_referral_is_deleted_only_after_a_complete_search() -> Result<()> {
     let Some((keyraft, near)) = start(&["ada"]).await? else { return Ok(()) };
     let mut far = far_server(&near, &["bob", "eve"]).await?;
@@ -98,7 +98,7 @@ async fn user_behind_a_referral_is_deleted_only_after_a_complete_search() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn referral_result_is_followed_once_its_server_is_listed_with_the_bind_credential() -> Result<()> {
     let Some((keyraft, near)) = start(&["ada"]).await? else { return Ok(()) };
     let far = far_server(&near, &["eve"]).await?;

@@ -12,7 +12,7 @@ use crate::{
     support::shop::Shop,
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn directory_reads_keycloaks_filters_and_a_base_dn_in_the_url() -> Result<()> {
     let Some((keyraft, ldap)) = start(&["ada", "bob"]).await? else { return Ok(()) };
     ldap.replace(&OpenLdap::person_dn("ada"), "ou", &["Sales (EU)"])?;
@@ -41,7 +41,7 @@ async fn directory_reads_keycloaks_filters_and_a_base_dn_in_the_url() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn directory_referral_is_not_followed_and_deletes_nothing_that_it_may_hide() -> Result<()> {
     let Some((keyraft, ldap)) = start(&["ada", "bob", "eve"]).await? else { return Ok(()) };
     let dns = ["ada", "bob", "eve"].map(OpenLdap::person_dn);
@@ -131,7 +131,7 @@ fn directory_defects_are_in_the_first_section_of_the_import_report() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn directory_whose_first_entry_has_no_username_still_shows_users() -> Result<()> {
     let Some((keyraft, ldap)) = start(&["ada", "bob", "eve"]).await? else { return Ok(()) };
     ldap.replace(&OpenLdap::person_dn("ada"), "mail", &[])?;

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::support::shop::{Shop, claims};
 
-#[tokio::test]
+#[crate::ci_test]
 async fn directory_user_signs_in_by_name_or_email_and_is_imported_once() -> Result<()> {
     let Some((keyraft, ldap)) = start(&["Alice", "bob", "carol"]).await? else { return Ok(()) };
     let settings = json!({
@@ -61,7 +61,7 @@ async fn directory_user_signs_in_by_name_or_email_and_is_imported_once() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn directory_user_follows_the_entry_and_not_its_name() -> Result<()> {
     let Some((keyraft, ldap)) = start(&["alice", "bob", "carol"]).await? else { return Ok(()) };
     let realm = realm(&keyraft, "ldap-entries", json!({})).await?;

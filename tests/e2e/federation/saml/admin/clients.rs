@@ -20,7 +20,7 @@ async fn installation(realm: &Realm<'_>, token: &str, client: &str, format: &str
     Ok(String::from_utf8_lossy(&response.bytes().await?).into_owned())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_metadata_is_converted_to_a_client() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-converter", json!({})).await?;
@@ -142,7 +142,7 @@ async fn saml_client_registration_obeys_the_policies() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_client_settings_are_validated_and_exported() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-client-settings", json!({})).await?;
@@ -191,7 +191,7 @@ async fn saml_client_settings_are_validated_and_exported() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_installation_formats_hold_the_keys_that_the_caller_may_read() -> Result<()> {
     const KEY: &str = "dGhlIHByaXZhdGUga2V5";
     let keyraft = keyraft().await?;

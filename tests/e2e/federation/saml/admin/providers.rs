@@ -10,7 +10,7 @@ use crate::keyraft;
 const IMPORT: &str = "/identity-provider/import-config";
 const INSTANCES: &str = "/identity-provider/instances";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_provider_settings_are_imported_from_metadata() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-import-config", json!({})).await?;

@@ -78,7 +78,7 @@ async fn every_admin_logout_sends_saml_clients_the_name_that_they_were_given() -
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_logout_notifies_each_other_client_once_and_never_its_initiator() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout-soap", json!({})).await?;

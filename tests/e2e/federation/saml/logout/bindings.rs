@@ -49,7 +49,7 @@ async fn saml_logout_messages_are_sent_as_artifacts() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn saml_logout_without_cookies_is_posted_again_from_the_server() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout-repost", json!({})).await?;

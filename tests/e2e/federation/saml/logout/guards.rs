@@ -32,7 +32,7 @@ async fn unsigned(
     Ok(Message::of(&agent.open(&url).await?)?.status())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unsigned_saml_logout_ends_only_the_session_of_its_browser() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout-unsigned", json!({})).await?;
@@ -65,7 +65,7 @@ async fn unsigned_saml_logout_ends_only_the_session_of_its_browser() -> Result<(
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn signed_saml_logout_is_accepted_once_in_time_and_may_name_only_the_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout-signed", json!({})).await?;
@@ -116,7 +116,7 @@ async fn saml_logout_by_soap_needs_a_signature_even_where_signatures_are_optiona
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn unsigned_saml_logout_response_of_a_client_that_must_sign_confirms_nothing() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-logout-response", json!({ "eventsEnabled": true })).await?;

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{BROWSER, NEW, REGISTRATION, assert_page, has_code, realm_with, sign_in, submit};
 use crate::{admin::webhooks::call, keyraft, support::shop::Shop};
 
-#[tokio::test]
+#[crate::ci_test]
 async fn example_hook_verifies_calls_and_decides_logins_and_registrations() -> Result<()> {
     if skip_without(&["python3"]) {
         return Ok(());

@@ -22,7 +22,7 @@ fn asking(hook: &str) -> Value {
     json!({ "attributes": { "keyraft.login.hook": hook } })
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn realm_login_hook_is_one_setting_that_keeps_the_otp_and_covers_admin_cli() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, mock) = hooked(&keyraft, &[]).await?;
@@ -65,7 +65,7 @@ fn import_and_doctor_name_a_missing_realm_login_hook() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn missing_realm_login_hook_refuses_logins_and_can_be_saved_again() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("missing-hook", asking("gone")).await?;
@@ -82,7 +82,7 @@ async fn missing_realm_login_hook_refuses_logins_and_can_be_saved_again() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn realm_login_hook_refuses_a_reset_a_registration_and_a_first_broker_login() -> Result<()> {
     let keyraft = keyraft().await?;
     let mailbox = Mailbox::start().await?;
@@ -103,7 +103,7 @@ async fn realm_login_hook_refuses_a_reset_a_registration_and_a_first_broker_logi
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn realm_login_hook_that_is_also_a_step_is_asked_once() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, mock) = hooked(&keyraft, &[BROWSER, DIRECT]).await?;

@@ -13,7 +13,7 @@ use crate::{keyraft, support::shop::Shop};
 
 const LIMITED: &str = "Too many attempts";
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sms_limits_count_per_user_number_address_and_realm() -> Result<()> {
     // Bob shares Alice's number, and Carol has her own. Only the limit per address exempts loopback.
     for (limit, networks, expected) in [
@@ -69,7 +69,7 @@ async fn sms_enrolment_of_another_users_number_is_limited_and_locks_nobody_out()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sms_wrong_codes_count_per_user_and_for_brute_force_detection() -> Result<()> {
     for settings in [
         json!({ "attributes": { "keyraft.abuseLimits.wrongSmsCodesPerUser": "2/1h" } }),

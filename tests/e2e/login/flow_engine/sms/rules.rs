@@ -15,7 +15,7 @@ use crate::{
     support::shop::{Shop, claims, parameter},
 };
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sms_code_reaches_its_level_and_is_named_in_amr() -> Result<()> {
     let keyraft = keyraft().await?;
     let tree = "A cookie, A { C { R loa1, R up }, \
@@ -37,7 +37,7 @@ async fn sms_code_reaches_its_level_and_is_named_in_amr() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sms_number_is_not_added_replaced_removed_or_bypassed_with_only_a_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let tree = "R up, C { R scope, C { R configured, A otp, A keyraft-sms-code }, R allow }";
@@ -65,7 +65,7 @@ async fn sms_number_is_not_added_replaced_removed_or_bypassed_with_only_a_passwo
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sms_is_sent_as_another_way_only_when_chosen() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, gateway) = realm(&keyraft, OPTIONAL, json!({})).await?;
@@ -82,7 +82,7 @@ async fn sms_is_sent_as_another_way_only_when_chosen() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sms_is_not_sent_to_a_trusted_device() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, gateway) =
@@ -100,7 +100,7 @@ async fn sms_is_not_sent_to_a_trusted_device() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sms_holder_is_refused_the_password_grant_by_a_step_or_a_requirement() -> Result<()> {
     let step = [
         ("browserFlow", OPTIONAL),
@@ -154,7 +154,7 @@ async fn sms_code_guards_a_password_reset() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn sms_code_guards_the_link_of_a_first_broker_login() -> Result<()> {
     let tree = "A idp-create-user-if-unique, \
                 A { R idp-username-password-form, C { R configured, R keyraft-sms-code } }";

@@ -78,7 +78,7 @@ async fn email_templates_run_and_a_body_without_its_link_is_replaced() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn texts_for_templates_that_do_not_run_never_cost_an_email_its_link() -> Result<()> {
     let themes = Themes::with(&MAIL)?;
     let (code, said) =

@@ -57,7 +57,7 @@ async fn submit(agent: &mut Agent, page: &Answer, username: &str, password: &str
     agent.send(&form).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn freemarker_pages_of_a_login_have_keycloaks_variables() -> Result<()> {
     let themes = Themes::with(&FILES)?.and_parents()?;
     let keyraft = themes.serve().await?;
@@ -135,7 +135,7 @@ async fn error_page_has_the_theme_and_variables_of_its_client_if_that_is_known()
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn image_in_an_email_that_keycloak_sent_is_served() -> Result<()> {
     let themes = Themes::with(&FILES)?.and_parents()?;
     let keyraft = themes.serve().await?;

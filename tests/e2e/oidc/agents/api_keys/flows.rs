@@ -53,7 +53,7 @@ async fn gets_key(agent: &mut Agent, shop: &Shop<'_>, scopes: &[&str]) -> Result
     Ok(shown_key(&ask(agent, shop, scopes).await?).is_some())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn key_has_a_scope_that_the_flow_reads_only_after_a_login_with_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let flow = format!("{SIGN_IN}, C {{ R scope, R !role, R deny }}");
@@ -85,7 +85,7 @@ async fn key_has_a_scope_that_the_flow_reads_only_after_a_login_with_it() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn key_needs_a_login_to_its_client_unless_every_step_is_known_to_ignore_the_client() -> Result<()> {
     // The steps after the sign-in; whether a key needs a login to the client; whether that login needs the key's scopes.
     for (steps, needs_client, needs_scopes) in [
@@ -140,7 +140,7 @@ async fn key_gets_no_scope_that_the_realms_hook_denies() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn key_needs_more_than_a_session_from_another_flow_if_the_realms_flow_checks_sessions() -> Result<()> {
     for (flow, admits) in
         [("A cookie, A { R up }".to_owned(), true), (format!("{SIGN_IN}, C {{ R !role, R deny }}"), false)]

@@ -28,7 +28,7 @@ async fn names(shop: &Shop<'_>, id: &str) -> Result<Value> {
     Ok(json!([user["username"], user["email"]]))
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn typed_address_yields_to_the_directory_and_the_provider_of_its_domain() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -110,7 +110,7 @@ async fn address_stays_if_it_was_assigned_verified_admitted_or_blocked() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_who_is_signed_in_links_the_provider_and_keeps_the_address_that_they_typed() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -135,7 +135,7 @@ async fn user_who_is_signed_in_links_the_provider_and_keeps_the_address_that_the
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn username_in_an_organizations_domain_must_be_the_users_proved_address() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({ "registrationAllowed": true })).await?;
@@ -173,7 +173,7 @@ async fn username_in_an_organizations_domain_must_be_the_users_proved_address() 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn username_that_was_chosen_before_the_domain_was_proved_yields() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -189,7 +189,7 @@ async fn username_that_was_chosen_before_the_domain_was_proved_yields() -> Resul
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn user_who_typed_their_own_address_still_signs_in_with_it_after_the_domain_gets_a_provider()
 -> Result<()> {
     let site = Site::start(&[]).await?;
@@ -211,7 +211,7 @@ async fn user_who_typed_their_own_address_still_signs_in_with_it_after_the_domai
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn staff_who_change_their_address_are_still_removed_by_id() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;
@@ -232,7 +232,7 @@ async fn staff_who_change_their_address_are_still_removed_by_id() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn username_that_a_providers_mapper_changes_at_a_later_login_yields() -> Result<()> {
     let site = Site::start(&[]).await?;
     let realm = site.realm(json!({})).await?;

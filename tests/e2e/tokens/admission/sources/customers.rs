@@ -36,7 +36,7 @@ async fn connect(shop: &Shop<'_>) -> Result<Provider> {
     Ok(provider)
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn disabled_customer_suspends_what_its_provider_started_and_a_replaced_provider_ends_it() -> Result<()>
 {
     let site = Site::start(&[]).await?;
@@ -61,7 +61,7 @@ async fn disabled_customer_suspends_what_its_provider_started_and_a_replaced_pro
     Ok(())
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn limit_on_the_age_of_the_provider_login_suspends_tokens_and_keys_until_the_next_one() -> Result<()> {
     const RULES: &str = "/organizations/acme/sign-in-rules";
     let site = Site::start(&[]).await?;

@@ -39,7 +39,7 @@ async fn map_admin_role(realm: &Realm<'_>, method: Method, user: &Person, role: 
     send(realm, method, &path, Some(json!([{ "name": role }]))).await
 }
 
-#[tokio::test]
+#[crate::ci_test]
 async fn impersonated_session_cannot_impersonate() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("chained", json!({})).await?;
