@@ -102,3 +102,6 @@ pub(super) fn check_organization(realm: &RealmView, user: &User) -> Result<(), I
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests;

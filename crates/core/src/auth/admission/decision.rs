@@ -143,3 +143,6 @@ pub fn not_before(realm: &RealmView, client: &ClientView, user: &UserRecord) -> 
 pub fn not_before_policy(realm: &RealmView, client: &ClientView, user: &UserRecord) -> i64 {
     realm.not_before.max(client.client.not_before).max(user.user.not_before)
 }
+
+#[cfg(test)]
+mod tests;
