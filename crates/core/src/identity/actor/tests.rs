@@ -1,6 +1,9 @@
 //! Tests of permission checks and of the guards against privilege escalation.
 
-use keyraft_model::{ClientUuid, Group, Realm, Role};
+mod grants;
+mod outsiders;
+
+use keyraft_model::{ClientUuid, Group, Membership, Organization, Realm, Role, User};
 use keyraft_store::RealmParts;
 
 use super::*;
@@ -52,13 +55,30 @@ fn over_shop(roles: &[AdminRole]) -> Actor {
     administrator(&shop(), &[("shop-id".into(), "management".into())], held)
 }
 
+/// An administrator of `shop` who has signed in as this user of that realm.
+fn signed_in(realm: &str, user: &str, roles: &[AdminRole]) -> Actor {
+    let details = AuthDetails {
+        realm_id: realm.into(),
+        client_id: "console".into(),
+        user_id: user.into(),
+        ip_address: String::new(),
+    };
+    Actor { kind: Kind::Administrator(details), ..over_shop(roles) }
+}
+
+fn other_realm() -> RealmView {
+    let realm = Realm { id: "other".into(), ..Realm::default() };
+    RealmView::of(RealmParts { realm, ..RealmParts::default() })
+}
+
+fn record(id: &str) -> UserRecord {
+    UserRecord { user: User { id: id.into(), ..User::default() }, ..UserRecord::default() }
+}
+
 #[test]
 fn permissions_do_not_apply_in_another_realm() {
     let actor = over_shop(&AdminRole::ALL);
-    let other = RealmView::of(RealmParts {
-        realm: Realm { id: "other".into(), ..Realm::default() },
-        ..RealmParts::default()
-    });
+    let other = other_realm();
 
     assert!(actor.require(&shop(), Permission::ManageUsers, AdminResource::Realm).is_ok());
     assert!(actor.require(&other, Permission::ManageUsers, AdminResource::Realm).is_err());
@@ -175,5 +195,134 @@ fn actor_without_grants_is_decided_by_roles_on_every_resource() {
                 "{role:?} {permission:?}"
             );
         }
+    }
+}
+
+#[test]
+fn only_an_administrator_is_named_in_admin_events_with_the_ip_address_of_the_request() {
+    let request = RequestInfo { ip: "192.0.2.7".to_owned(), ..RequestInfo::default() };
+    let actor = signed_in("shop-id", "ann", &[]).with_request(request);
+    let expected = AuthDetails {
+        realm_id: "shop-id".into(),
+        client_id: "console".into(),
+        user_id: "ann".into(),
+        ip_address: "192.0.2.7".to_owned(),
+    };
+
+    assert_eq!(actor.request().ip, "192.0.2.7");
+    assert_eq!(actor.auth_details(), Some(expected));
+    assert_eq!(Actor::user(&"shop-id".into(), &"ann".into()).auth_details(), None);
+    assert_eq!(Actor::system().auth_details(), None);
+}
+
+#[test]
+fn operation_across_realms_needs_the_permission_in_each() {
+    let actor = over_shop(&[AdminRole::ViewUsers]);
+
+    assert!(actor.has_in(&"shop-id".into(), Permission::ViewUsers));
+    assert!(!actor.has_in(&"shop-id".into(), Permission::ManageUsers));
+    assert!(!actor.has_in(&"other".into(), Permission::ViewUsers));
+    assert!(Actor::system().has_in(&"other".into(), Permission::ManageUsers));
+}
+
+#[test]
+fn actor_reports_the_roles_and_privileges_that_it_holds() {
+    let actor = over_shop(&[AdminRole::ViewUsers]);
+
+    assert_eq!(actor.roles().iter().collect::<Vec<_>>(), [AdminRole::ViewUsers]);
+    assert!(actor.privileges().has(&Privilege::Over("shop-id".into(), AdminRole::ViewUsers)));
+}
+
+#[test]
+fn creating_realms_needs_create_realm() {
+    let creator = administrator(&shop(), &[], Privileges::from_iter([Privilege::CreateRealm]));
+
+    assert!(creator.may_create_realms());
+    assert!(Actor::system().may_create_realms());
+    assert!(!over_shop(&AdminRole::ALL).may_create_realms());
+}
+
+#[test]
+fn operation_for_the_own_account_refuses_everyone_else() {
+    let realm = shop();
+    let ann = UserId::from("ann");
+
+    for (name, actor, expected) in [
+        ("the user", Actor::user(&realm.id, &ann), true),
+        ("another user", Actor::user(&realm.id, &"bob".into()), false),
+        ("the same id in another realm", Actor::user(&"other".into(), &ann), false),
+        ("an administrator", signed_in("shop-id", "ann", &AdminRole::ALL), false),
+        ("the server", Actor::system(), false),
+    ] {
+        assert_eq!(actor.require_self(&realm, &ann).is_ok(), expected, "{name}");
+    }
+}
+
+#[test]
+fn administrator_is_recognized_by_realm_and_id() {
+    let realm = shop();
+    let ann = UserId::from("ann");
+
+    for (name, actor, expected) in [
+        ("the user", signed_in("shop-id", "ann", &[]), true),
+        ("another user", signed_in("shop-id", "bob", &[]), false),
+        ("the same id in master", signed_in("master-id", "ann", &[]), false),
+        ("self-service", Actor::user(&realm.id, &ann), false),
+    ] {
+        assert_eq!(actor.is_administrator(&realm, &ann), expected, "{name}");
+    }
+}
+
+#[test]
+fn composite_or_namesake_of_an_admin_role_is_not_one() {
+    let actor = over_shop(&[]);
+
+    for (role, expected) in [("clients", true), ("inner", false), ("look-alike", false), ("deleted", false)] {
+        assert_eq!(actor.is_admin_role(&role.into()), expected, "{role}");
+    }
+}
+
+#[test]
+fn having_every_permission_needs_each_admin_role_of_the_realm() {
+    assert!(over_shop(&[AdminRole::ManageUsers, AdminRole::ManageClients]).has_every_permission());
+    assert!(!over_shop(&[AdminRole::ManageUsers]).has_every_permission());
+    assert!(Actor::system().has_every_permission());
+}
+
+#[test]
+fn role_with_an_end_date_is_usable_but_cannot_be_passed_on() {
+    let realm = shop();
+    let lasting = Some(Arc::new(over_shop(&[AdminRole::ManageUsers])));
+    let actor = Actor { lasting, ..over_shop(&[AdminRole::ManageUsers, AdminRole::ManageClients]) };
+    let holder = UserRecord { roles: vec!["clients".into()], ..record("ann") };
+
+    assert!(actor.may(&realm, Permission::ManageClients, AdminResource::AllClients));
+    assert!(actor.may_grant(&realm, &"users".into()));
+    assert!(!actor.may_grant(&realm, &"clients".into()));
+    assert!(actor.require_permissions_of_user(&realm, &holder).is_err());
+}
+
+#[test]
+fn taking_over_the_administrator_of_an_organization_needs_the_right_to_appoint_one() {
+    let acme = Organization { id: "acme".into(), ..Organization::default() };
+    let realm = Realm { id: "shop-id".into(), ..Realm::default() };
+    let realm = RealmView::of(RealmParts { realm, organizations: vec![acme], ..RealmParts::default() });
+    let member = |roles: Vec<String>| {
+        let mut ann = record("ann");
+        ann.user.organizations.push(Membership { id: "acme".into(), managed: false, roles });
+        ann
+    };
+    let appointed = member(vec!["admin".to_owned()]);
+    let ordinary = member(Vec::new());
+
+    for (name, actor, expected) in [
+        ("manage-users", signed_in("shop-id", "bob", &[AdminRole::ManageUsers]), true),
+        ("manage-realm", signed_in("shop-id", "bob", &[AdminRole::ManageRealm]), true),
+        ("another role", signed_in("shop-id", "bob", &[AdminRole::Impersonation]), false),
+        ("their own account", signed_in("shop-id", "ann", &[AdminRole::Impersonation]), true),
+        ("self-service", Actor::user(&realm.id, &"ann".into()), true),
+    ] {
+        assert_eq!(actor.require_permissions_of_user(&realm, &appointed).is_ok(), expected, "{name}");
+        assert!(actor.require_permissions_of_user(&realm, &ordinary).is_ok(), "{name}");
     }
 }

@@ -1,5 +1,8 @@
 //! Tests that lists agree with single checks, on generated permissions of both versions.
 
+mod fixtures;
+mod votes;
+
 use std::collections::BTreeSet;
 
 use keyraft_authz::PolicySetEdit;
