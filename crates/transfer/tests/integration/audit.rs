@@ -1,6 +1,6 @@
 //! A change and its admin event are written atomically.
 
-use keyraft_core::identity::actor::{Actor, RequestInfo};
+use keyraft_core::identity::actor::RequestInfo;
 use keyraft_management::{AdministrationExt as _, events::AdminFilter, users::UserInput};
 use keyraft_realm::representation::group::GroupRepresentation;
 

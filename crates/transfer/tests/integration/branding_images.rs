@@ -1,6 +1,6 @@
 //! The quota of branding images, and the deletion of those that nothing uses.
 
-use keyraft_core::{Error, identity::actor::Actor};
+use keyraft_core::Error;
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::UnixMs;
 use keyraft_realm::branding::{Image, MAX_IMAGES};

@@ -1,6 +1,6 @@
 //! Deleting an entity that more users refer to than one transaction handles.
 
-use keyraft_core::{Core, identity::actor::Actor};
+use keyraft_core::Core;
 use keyraft_management::{AdministrationExt as _, events::AdminFilter};
 use keyraft_model::{Group, Membership, Organization, RealmId, Role, User};
 use keyraft_store::{

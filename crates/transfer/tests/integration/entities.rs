@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use keyraft_cluster::Cluster;
-use keyraft_core::{Core, Error, identity::actor::Actor};
+use keyraft_core::{Core, Error};
 use keyraft_crypto::password::{self, HashParameters};
 use keyraft_management::{AdministrationExt as _, realms::CacheKind};
 use keyraft_model::{Credential, User, UserId};

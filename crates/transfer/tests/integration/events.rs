@@ -1,6 +1,5 @@
 //! Searches in stored events.
 
-use keyraft_core::identity::actor::Actor;
 use keyraft_management::{AdministrationExt as _, events::refusals::MAX_SCANNED};
 use keyraft_model::UnixMs;
 use keyraft_store::events::{self, EventFilter, StoredEvent};

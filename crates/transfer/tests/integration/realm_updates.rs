@@ -2,10 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use keyraft_core::{
-    Core, Error, RealmView, identity::actor::Actor, runtime::supervised_tasks::TaskHeartbeat,
-    storage::disk_cache,
-};
+use keyraft_core::{Core, Error, RealmView, runtime::supervised_tasks::TaskHeartbeat, storage::disk_cache};
 use keyraft_crypto::password::Hasher;
 use keyraft_management::{AdministrationExt as _, realms::CacheKind, role_lists::RoleList};
 use keyraft_model::{ClientScope, ClientUuid, Group, GroupId, ListKey, RealmId, Role, UnixMs};

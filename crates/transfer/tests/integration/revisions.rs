@@ -1,6 +1,5 @@
 //! A staged revision is written in the transaction of its change, and is deleted with its user.
 
-use keyraft_core::identity::actor::Actor;
 use keyraft_management::{
     AdministrationExt as _,
     revisions::{Revision, RevisionNumber},

@@ -1,6 +1,6 @@
 //! The examination of a pasted SAML response, and the connection test of a SAML provider.
 
-use keyraft_core::{broker::saml::SamlCheck, identity::actor::Actor};
+use keyraft_core::broker::saml::SamlCheck;
 use keyraft_crypto::encoding;
 use keyraft_management::{
     AdministrationExt as _,

@@ -1,9 +1,6 @@
 //! Operations on fine-grained admin permissions.
 
-use keyraft_core::{
-    Error,
-    identity::{actor::Actor, fine_grained::ProtectedEntity},
-};
+use keyraft_core::{Error, identity::fine_grained::ProtectedEntity};
 use keyraft_management::AdministrationExt as _;
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! Operations on roles, composites, role mappings and scope mappings.
 
-use keyraft_core::{Error, RolesOf, identity::actor::Actor};
+use keyraft_core::{Error, RolesOf};
 use keyraft_management::{AdministrationExt as _, role_lists::RoleList};
 use keyraft_model::EntityKind;
 use keyraft_realm::representation::role::RoleRepresentation;

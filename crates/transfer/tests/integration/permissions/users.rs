@@ -4,7 +4,7 @@ use std::{future::ready, sync::Arc};
 
 use keyraft_cluster::session::SessionKind;
 use keyraft_core::{
-    Error, UserRecord,
+    Core, Error, UserRecord,
     auth::passwords::NewPassword,
     directory::{ConnectionTestInput, SyncKind},
     identity::actor::{Actor, RequestInfo},
