@@ -73,15 +73,16 @@ impl Administration<'_> {
         };
         let audit =
             actor.audit_user(realm, OperationType::Action, user, &format!("/consents/{}", client.client_id));
-        let existed = self
-            .write_audited(&audit, async |tx| {
-                let had_agents = agent_access::delete_at_client(&tx, realm_id, user, &client.id).await?;
-                Ok::<_, Error>(consents::delete(&tx, realm_id, user, &client.id).await? || had_agents)
-            })
-            .await?;
-        if !existed && !may_be_absent {
-            return Err(Error::NotFound(EntityKind::Consent));
-        }
+        self.write_audited(&audit, async |tx| {
+            let had_agents = agent_access::delete_at_client(&tx, realm_id, user, &client.id).await?;
+            let had_consent = consents::delete(&tx, realm_id, user, &client.id).await?;
+            if !had_consent && !had_agents && !may_be_absent {
+                return Err(Error::NotFound(EntityKind::Consent));
+            }
+            Ok(())
+        })
+        .await?;
+
         self.end_client_at_user(actor, realm, user, client).await
     }
 }

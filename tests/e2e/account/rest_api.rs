@@ -145,6 +145,30 @@ async fn account_api_lists_and_ends_only_own_sessions_and_consents() -> Result<(
 }
 
 #[crate::ci_test]
+async fn account_api_cannot_change_a_credential_of_another_user() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("foreign-credentials", json!({})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    realm.person("alice").await?;
+    let bob = realm.person_with_otp("bob").await?;
+    let alice = account_client(&shop, "alice").await?;
+    let of_bob = realm.path(&format!("/users/{}/credentials", bob.id));
+    let before = keyraft.read(&of_bob).await?;
+    let credentials = before.as_array().context("a list")?;
+    assert_eq!(credentials.len(), 2);
+
+    for credential in credentials {
+        let path = format!("/credentials/{}", credential["id"].as_str().context("an id")?);
+        let labelled = alice.ask(Method::PUT, &format!("{path}/label"), Some(json!("mine"))).await?;
+        let deleted = alice.ask(Method::DELETE, &path, None).await?;
+
+        assert_eq!((labelled.0, deleted.0), (404, 404), "{credential}");
+    }
+    assert_eq!(keyraft.read(&of_bob).await?, before);
+    Ok(())
+}
+
+#[crate::ci_test]
 async fn offline_sessions_are_seen_and_ended_like_others() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("offline", json!({})).await?;

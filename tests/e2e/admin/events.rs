@@ -1,5 +1,6 @@
 //! Login events, and the user that they name.
 
+mod admin_events;
 mod causes;
 mod email;
 

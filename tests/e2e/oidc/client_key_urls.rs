@@ -2,7 +2,7 @@
 
 use std::{
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst},
     },
     time::{Duration, SystemTime, UNIX_EPOCH},
@@ -40,6 +40,7 @@ const REST_OF_MINUTE: Duration = Duration::from_secs(49);
 /// A slow server with one key.
 struct JwksServer {
     url: String,
+    key: Mutex<Value>,
     fetches: AtomicUsize,
     is_down: AtomicBool,
 }
@@ -48,7 +49,12 @@ impl JwksServer {
     async fn start(key: Value) -> Result<Arc<Self>> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let url = format!("http://{}/jwks", listener.local_addr()?);
-        let server = Arc::new(Self { url, fetches: AtomicUsize::new(0), is_down: AtomicBool::new(false) });
+        let server = Arc::new(Self {
+            url,
+            key: Mutex::new(key),
+            fetches: AtomicUsize::new(0),
+            is_down: AtomicBool::new(false),
+        });
 
         let state = Arc::clone(&server);
         let router = Router::new().fallback(move || async move {
@@ -57,6 +63,7 @@ impl JwksServer {
                 return Err(StatusCode::SERVICE_UNAVAILABLE);
             }
             tokio::time::sleep(RESPONSE_TIME).await;
+            let key = state.key.lock().expect("is not poisoned").clone();
             Ok(Json(json!({ "keys": [key] })))
         });
         tokio::spawn(axum::serve(listener, router).into_future());
@@ -92,9 +99,7 @@ async fn client_signature_keys_are_fetched_once_and_outlast_a_failed_fetch_for_a
     let realm = keyraft.realm("signature-key-url", json!({})).await?;
     let key = Forge::new()?;
     let server = JwksServer::start(key.jwk("known")).await?;
-    let attributes = json!({ "use.jwks.url": "true", "jwks.url": server.url });
-    let client = json!({ "clientAuthenticatorType": "client-jwt", "attributes": attributes });
-    Shop::open_with(&realm, "shop", client).await?;
+    register_client(&realm, &server).await?;
 
     // Concurrent requests share one fetch.
     let requests = (0..CONCURRENT_REQUESTS).map(|_| authenticate(&realm, &key, "known"));
@@ -120,6 +125,50 @@ async fn client_signature_keys_are_fetched_once_and_outlast_a_failed_fetch_for_a
     keyraft.advance(REST_OF_MINUTE).await?;
     let refused = authenticate(&realm, &key, "known").await?;
     assert_eq!(refused.text("error_description")?, "Unable to load public key");
+    Ok(())
+}
+
+/// Creates the client `shop`, which authenticates with the keys of a server.
+async fn register_client(realm: &Realm<'_>, server: &JwksServer) -> Result<()> {
+    let attributes = json!({ "use.jwks.url": "true", "jwks.url": server.url });
+    let client = json!({ "clientAuthenticatorType": "client-jwt", "attributes": attributes });
+    Shop::open_with(realm, "shop", client).await.map(drop)
+}
+
+#[crate::ci_test]
+async fn withdrawn_client_key_is_refused_after_a_minute() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let realm = keyraft.realm("withdrawn-key", json!({})).await?;
+    let old = Forge::new()?;
+    let new = Forge::new()?;
+    let server = JwksServer::start(old.jwk("old")).await?;
+    register_client(&realm, &server).await?;
+    assert_eq!(authenticate(&realm, &old, "old").await?.status, 200);
+
+    *server.key.lock().expect("is not poisoned") = new.jwk("new");
+    keyraft.advance(AFTER_PAUSE + REST_OF_MINUTE).await?;
+
+    assert_eq!(authenticate(&realm, &old, "old").await?.status, 400);
+    assert_eq!(authenticate(&realm, &new, "new").await?.status, 200);
+    Ok(())
+}
+
+#[crate::ci_test]
+async fn clients_with_the_same_key_id_never_get_each_others_keys() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let home = keyraft.realm("home", json!({})).await?;
+    let abroad = keyraft.realm("abroad", json!({})).await?;
+    let home_key = Forge::new()?;
+    let abroad_key = Forge::new()?;
+
+    for (realm, key) in [(&home, &home_key), (&abroad, &abroad_key)] {
+        let server = JwksServer::start(key.jwk("same")).await?;
+        register_client(realm, &server).await?;
+        assert_eq!(authenticate(realm, key, "same").await?.status, 200);
+    }
+
+    assert_eq!(authenticate(&home, &abroad_key, "same").await?.status, 400);
+    assert_eq!(authenticate(&abroad, &home_key, "same").await?.status, 400);
     Ok(())
 }
 

@@ -140,14 +140,13 @@ impl Core {
                 audit = audit.detail("credential_user_label", label);
             }
         }
-        let was_there = self
-            .write_audited(&audit, async |tx| {
-                trusted_devices::delete_and_revoke(&tx, realm_id, user, id).await
-            })
-            .await?;
-        if !was_there {
-            return Err(Error::NotFound(EntityKind::Credential));
-        }
+        self.write_audited(&audit, async |tx| {
+            if !trusted_devices::delete_and_revoke(&tx, realm_id, user, id).await? {
+                return Err(Error::NotFound(EntityKind::Credential));
+            }
+            Ok(())
+        })
+        .await?;
 
         if let (Some(before), Some(removed)) = (changed_by_admin, found) {
             self.events.report_admin_change(

@@ -444,10 +444,13 @@ impl Administration<'_> {
                     OrganizationEventType::InvitationRevoked,
                     &invitation.email,
                 );
-        let deleted = self
-            .write_audited(&audit, async |tx| invitations::delete(&tx, realm, organization, id).await)
-            .await?;
-        if deleted { Ok(()) } else { Err(Error::NotFound(EntityKind::Invitation)) }
+        self.write_audited(&audit, async |tx| {
+            if !invitations::delete(&tx, realm, organization, id).await? {
+                return Err(Error::NotFound(EntityKind::Invitation));
+            }
+            Ok(())
+        })
+        .await
     }
 }
 
