@@ -1,8 +1,10 @@
 //! Tests the interpreter on flows in the notation of `tests/flows/README.md`.
 
 mod cases;
+mod completion;
 mod email;
 mod first_login;
+mod levels;
 #[path = "../../../../tests/fixtures/flow_notation.rs"]
 mod notation;
 mod properties;
