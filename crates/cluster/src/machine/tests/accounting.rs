@@ -175,3 +175,21 @@ fn sessions_of_a_realm_are_counted_by_kind() {
     assert_eq!(machine.state.counters.of_realm(realm, SessionKind::Online), 2);
     assert_eq!(machine.state.counters.of_realm(realm, SessionKind::Offline), 0);
 }
+
+/// Each node decides for itself whether a realm is full, so nodes of two releases must arrive at the same sizes.
+#[test]
+fn size_estimates_do_not_change_between_releases() {
+    let mut machine = TestMachine::default();
+    let sid = fixed_sid(&alice(), 1);
+    machine.at(0, Command::StartSession(StartSession { sid: sid.clone(), code: None, ..start(&alice()) }));
+    machine.at(0, Command::AttachClient(attach(&sid, blog())));
+
+    let estimates = [
+        ("session with two clients", machine.state.bytes_of_realm(&lab())),
+        ("code with a note", code_bytes("text")),
+        ("login in progress", pending_bytes("text")),
+        ("three interned names", usage::of_names((3, 100)).bytes),
+    ];
+
+    assert_eq!(estimates.map(|(_, bytes)| bytes), [320, 396, 250, 355], "{estimates:?}");
+}
