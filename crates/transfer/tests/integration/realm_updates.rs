@@ -453,7 +453,7 @@ async fn master_follows_new_replaced_and_deleted_realms_without_reading_the_othe
         for name in ["b", "a", "a", "b"] {
             match here.realm(name).await.expect("reads") {
                 Some(realm) => {
-                    here.admin().delete_realm(&here.system_actor(), &realm).await.expect("deletes")
+                    here.admin().delete_realm(&here.system_actor(), &realm).await.expect("deletes");
                 }
                 None => put(name).await,
             }

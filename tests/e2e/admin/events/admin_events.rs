@@ -1,7 +1,6 @@
 //! An admin event names its caller, and is stored only for a change that was made.
 
 use anyhow::Result;
-use http::Method;
 use serde_json::json;
 
 use crate::{
@@ -20,7 +19,7 @@ async fn deleting_what_does_not_exist_stores_no_admin_event() -> Result<()> {
     assert_ne!(before, json!([]));
 
     for missing in ["credentials/none", "consents/shop"] {
-        let url = keyraft.url().to_owned() + &realm.path(&format!("/users/{}/{missing}", alice.id));
+        let url = format!("{}{}/{}/{missing}", keyraft.url(), realm.path("/users"), alice.id);
         let answer = reply(keyraft.http().delete(url).bearer_auth(keyraft.token().await?)).await?;
 
         assert_eq!(answer.status, 404, "{missing}");
@@ -39,7 +38,7 @@ async fn admin_event_names_the_caller_of_the_api_and_of_the_console() -> Result<
     let tokens = shop.sign_in(&ann).await?;
     let mut console = Console::as_user(&realm, &bea).await?;
 
-    let request = keyraft.http().request(Method::POST, keyraft.url().to_owned() + &realm.path("/roles"));
+    let request = keyraft.http().post(format!("{}{}", keyraft.url(), realm.path("/roles")));
     request
         .bearer_auth(tokens.text("access_token")?)
         .json(&json!({ "name": "by-api" }))
