@@ -1,7 +1,7 @@
 # The server and what it needs to run, on nothing else: no shell, no package manager, nobody but its own user.
 #
-#   docker build --file docker/Dockerfile --tag keyraft:0.3.0 .
-#   docker run --rm --publish 8080:8080 --volume keyraft:/var/lib/keyraft keyraft:0.3.0 start-dev
+#   docker build --file docker/Dockerfile --tag keyraft:0.4.0 .
+#   docker run --rm --publish 8080:8080 --volume keyraft:/var/lib/keyraft keyraft:0.4.0 start-dev
 #
 # `/opt/keycloak` has the folders and the entry point that Compose files for Keycloak use. `--target keycloak` builds a
 # second image for tools and scripts that expect more of Keycloak's: its shell, user and data folder.

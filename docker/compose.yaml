@@ -7,7 +7,7 @@
 name: keyraft
 
 x-node: &node
-  image: keyraft:0.3.0
+  image: keyraft:0.4.0
   pull_policy: never
   command: [start]
   read_only: true
