@@ -185,7 +185,7 @@ async fn node_without_leases_confirms_once_per_request() -> Result<()> {
     };
     assert_eq!(
         cost(&nodes, follower, sign_in).await?,
-        Cost { confirmations: 2, commands: 2 },
+        Cost { confirmations: 3, commands: 2 },
         "a browser login"
     );
 

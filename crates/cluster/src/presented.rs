@@ -5,9 +5,9 @@ use keyraft_model::{RealmId, UserId};
 use crate::{
     Cluster, Error,
     command::HandleHash,
-    machine::record::CodeState,
+    machine::record::{Code, CodeState},
     maps::{codes, user_sessions},
-    session::{SessionKind, SessionNotes},
+    session::{SessionKind, SessionNotes, UserSession},
 };
 
 /// The state of a presented authorization code.
@@ -17,6 +17,8 @@ pub enum PresentedCode {
     Unknown,
     /// It was already redeemed, or its session does not exist.
     Spent,
+    /// The client session that it was issued for has ended, while its user session goes on.
+    Revoked,
     /// It was issued with these values, and this node has seen no use of it.
     Fresh {
         /// The user's realm.
@@ -33,14 +35,15 @@ pub enum PresentedCode {
 impl Cluster {
     /// Looks up a code by its session ID and SHA-256.
     ///
-    /// A code's parameters never change, so a node that has the code need not ask the leader. Only "unknown"
-    /// must be confirmed, because this node may lag behind.
+    /// A code's parameters never change, and a node with a read lease knows every revocation. So such a node
+    /// need not ask the leader if it has the code. Only "unknown" must be confirmed, because it may lag behind.
     ///
     /// # Errors
     /// As [`Cluster::find`].
     pub async fn presented(&self, sid: &str, hash: &HandleHash) -> Result<PresentedCode, Error> {
+        let knows_revocations = self.leased_view().is_some();
         let mut presented = self.presented_here(sid, hash);
-        if presented == PresentedCode::Unknown {
+        if presented == PresentedCode::Unknown || !knows_revocations {
             // Taking a view waits until this node has applied everything that is committed.
             self.view().await?;
             presented = self.presented_here(sid, hash);
@@ -58,6 +61,9 @@ impl Cluster {
         let Some(code) = codes::find(&state, sid, hash) else { return PresentedCode::Unknown };
         match (&code.state, user_sessions::live(&state, code.sid, SessionKind::Online, state.clock)) {
             (CodeState::Burnt, _) => PresentedCode::Unknown,
+            (CodeState::Fresh { .. }, Some(session)) if !has_client_session_of(code, &session) => {
+                PresentedCode::Revoked
+            }
             (CodeState::Fresh { notes, .. }, Some(session)) => PresentedCode::Fresh {
                 realm: session.realm,
                 user: session.user,
@@ -67,4 +73,11 @@ impl Cluster {
             (CodeState::Fresh { .. }, None) | (CodeState::Redeemed { .. }, _) => PresentedCode::Spent,
         }
     }
+}
+
+/// Whether the session still has the client session that a code was issued for.
+///
+/// The command that issues a code also starts or renews that client session, so one that started later is another.
+fn has_client_session_of(code: &Code, session: &UserSession) -> bool {
+    session.clients.get(&code.client).is_some_and(|client_session| client_session.started <= code.issued)
 }

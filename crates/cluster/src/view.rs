@@ -153,6 +153,20 @@ impl ClusterView {
         user_sessions::is_authentication_void(&self.shared.read(), realm, user, proven)
     }
 
+    /// Whether the access that a user gave a client at this time has been ended, by a revocation of their consent
+    /// or in one of the ways of [`Self::is_authentication_void`].
+    pub fn is_client_access_void(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        client: &ClientUuid,
+        given: UnixMs,
+    ) -> bool {
+        let state = self.shared.read();
+        user_sessions::is_authentication_void(&state, realm, user, given)
+            || state.fences.ends_client_at_user(realm, user, client, SessionKind::Online, given)
+    }
+
     /// Whether a single-use value was consumed.
     pub fn is_taken(&self, key: &OnceKey) -> bool {
         single_use::is_key_taken(&self.shared.read(), key)

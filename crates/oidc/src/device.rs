@@ -4,20 +4,26 @@
 //! an ordinary login, with two differences: consent is always required, because the device may be another
 //! person's, and the result is stored for the device to poll ([`crate::grants::device_code`]).
 
-pub(crate) mod approval_time;
 pub(crate) mod authorization;
 mod codes;
 pub(crate) mod page;
+pub(crate) mod receipt;
 
 pub(crate) use codes::DeviceCode;
 use keyraft_cluster::command::{DeviceDecision, HandleHash};
 use keyraft_core::{Core, Error};
 use keyraft_login::protocol::{AbortReason, BrowserContext};
-use keyraft_model::{Client, HasSettings as _, client_attribute};
+use keyraft_model::{Client, HasSettings as _, Realm, client_attribute};
 
 /// Whether the client may use the device grant.
 pub(crate) fn is_allowed(client: &Client) -> bool {
     client.setting(client_attribute::OAUTH2_DEVICE_AUTHORIZATION_GRANT_ENABLED)
+}
+
+/// Returns the lifespan of a request's device code and user code. The client's setting overrides the realm's.
+fn code_lifespan_secs(realm: &Realm, client: &Client) -> i64 {
+    let setting = client_attribute::OAUTH2_DEVICE_CODE_LIFESPAN;
+    authorization::secs_or(client, setting, realm.oauth2_device_code_lifespan)
 }
 
 /// Returns the URL of the status page after the user approved. If no device was waiting for the approval any

@@ -183,18 +183,24 @@ impl Fences {
         client: &ClientUuid,
         client_session: &ClientSession,
     ) -> bool {
+        self.ends_client_at_user(&session.realm, &session.user, client, session.kind, client_session.started)
+    }
+
+    /// Whether a fence on the client ends something of this user that started at `began`.
+    pub(crate) fn ends_client_at_user(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        client: &ClientUuid,
+        kind: SessionKind,
+        began: UnixMs,
+    ) -> bool {
         if self.is_empty() {
             return false;
         }
 
-        let of_client = FenceScope::Client(session.realm.clone(), client.clone());
-        if self.ends(of_client, session.kind, client_session.started) {
-            return true;
-        }
-
-        let of_client_at_user =
-            FenceScope::ClientAtUser(session.realm.clone(), session.user.clone(), client.clone());
-        self.ends(of_client_at_user, session.kind, client_session.started)
+        self.ends(FenceScope::Client(realm.clone(), client.clone()), kind, began)
+            || self.ends(FenceScope::ClientAtUser(realm.clone(), user.clone(), client.clone()), kind, began)
     }
 
     fn ends(&self, scope: FenceScope, kind: SessionKind, began: UnixMs) -> bool {

@@ -307,12 +307,12 @@ impl Core {
 
         let is_locked_out = path.checks(Rule::Lockout) && self.is_locked_out(realm, user).await?;
 
-        // A user who was signed out everywhere after approving a CIBA request must not get its tokens. That
-        // needs a check of its own: an approval has no session that the logout would have ended, and the
-        // user's not-before time is too coarse, because it counts only whole seconds.
-        let is_signed_out = match evidence.issued {
-            Some(approved) if path == AdmissionPath::CibaGrant => {
-                self.sessions.view().await?.is_authentication_void(&realm.id, user, approved)
+        // A CIBA request gets no tokens if its user was signed out everywhere after approving it, or has
+        // revoked their consent. That needs a check of its own: an approval has no session that either would
+        // have ended, and the user's not-before time is too coarse, because it counts only whole seconds.
+        let is_signed_out = match (evidence.issued, client_settings) {
+            (Some(approved), Some(client)) if path == AdmissionPath::CibaGrant => {
+                self.sessions.view().await?.is_client_access_void(&realm.id, user, &client.id, approved)
             }
             _ => false,
         };

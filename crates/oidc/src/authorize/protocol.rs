@@ -116,26 +116,23 @@ impl LoginProtocol for OpenIdConnect {
 
         // The client gets `secret` as its authorization code, and only `hash` is stored.
         let (secret, hash) = code::new(sid, &client.id);
-        let challenge = continuation.challenge();
-        let code = continuation.kind().code.then(|| NewCode {
-            hash,
-            lifespan: DurationMs::from_secs(realm.access_code_lifespan),
-            client: client.id.clone(),
-            redirect_uri: continuation.sent_redirect_uri(),
-            challenge,
-            notes: continuation.code_notes(finished.now),
-        });
-
-        let session_notes = match &continuation.device {
-            Some(user_code) => device::approval_time::session_notes(&client.id, user_code, finished.now),
-            None => SessionNotes::new(),
+        let code = match &continuation.device {
+            Some(user_code) => Some(device::receipt::new(realm, client, user_code, finished.now)),
+            None => continuation.kind().code.then(|| NewCode {
+                hash,
+                lifespan: DurationMs::from_secs(realm.access_code_lifespan),
+                client: client.id.clone(),
+                redirect_uri: continuation.sent_redirect_uri(),
+                challenge: continuation.challenge(),
+                notes: continuation.code_notes(finished.now),
+            }),
         };
 
         Ok(SessionGrant {
             client: client_session(realm, client, &continuation, acr, continuation.claims_note(browser)),
             code,
             secret,
-            notes: session_notes,
+            notes: SessionNotes::new(),
             device: continuation.device,
         })
     }

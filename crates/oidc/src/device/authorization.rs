@@ -19,7 +19,7 @@ use keyraft_web::{Fields, Form, page::NO_STORE};
 use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, Params};
 use serde::Serialize;
 
-use super::{DeviceCode, codes, is_allowed, page};
+use super::{DeviceCode, code_lifespan_secs, codes, is_allowed, page, receipt};
 use crate::{
     Oidc,
     authorize::{checks, continuation},
@@ -230,8 +230,7 @@ async fn start_authorization(
     let realm = &req.realm.settings;
     let client = &client.settings;
     let sessions = &oidc.core.sessions;
-    let expires_in =
-        secs_or(client, client_attribute::OAUTH2_DEVICE_CODE_LIFESPAN, realm.oauth2_device_code_lifespan);
+    let expires_in = code_lifespan_secs(realm, client);
     let interval = secs_or(
         client,
         client_attribute::OAUTH2_DEVICE_POLLING_INTERVAL,
@@ -246,7 +245,7 @@ async fn start_authorization(
         let user_code = codes::new_user_code();
         let hash = codes::user_code_hash(&user_code);
         let (device_code, device_hash) = DeviceCode::generate(&realm.id, &hash, expires, challenge);
-        let mut request_notes = super::approval_time::request_notes(&hash, now);
+        let mut request_notes = receipt::request_notes(&hash, now);
         if let Some(nonce) = &request.nonce {
             request_notes.insert(notes::NONCE.to_owned(), nonce.clone());
         }
@@ -282,6 +281,6 @@ async fn start_authorization(
 }
 
 /// Returns a client's setting in seconds if it is positive, or else the realm's value.
-fn secs_or(client: &Client, setting: Setting<Option<i64>>, realm_secs: i64) -> i64 {
+pub(super) fn secs_or(client: &Client, setting: Setting<Option<i64>>, realm_secs: i64) -> i64 {
     client.setting(setting).filter(|secs| *secs > 0).unwrap_or(realm_secs)
 }

@@ -136,13 +136,14 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
 ///
 /// # Errors
 /// Fails at once for a forged code, which must not cost a Raft log entry, and in an outage, which must not
-/// cost the client its code.
+/// cost the client its code. It also fails for a code whose client session has ended: the command would accept
+/// that code if a later login has started another.
 async fn precheck(
     cx: &GrantContext<'_>,
     code: &RedeemCode,
 ) -> Result<Option<Result<Permit, GrantError>>, GrantError> {
     match cx.oidc.core.sessions.presented(&code.sid, &code.hash).await? {
-        PresentedCode::Unknown => Err(GrantError::CodeNotValid),
+        PresentedCode::Unknown | PresentedCode::Revoked => Err(GrantError::CodeNotValid),
         PresentedCode::Spent => Ok(None),
         PresentedCode::Fresh { realm, user, notes, session_notes } => {
             match permit(cx, &realm, &user, &notes, &session_notes).await {

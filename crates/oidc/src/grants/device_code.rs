@@ -6,8 +6,9 @@
 
 use futures::future::BoxFuture;
 use keyraft_cluster::{
+    PresentedCode,
     command::PollOutcome,
-    session::{SessionKind, UserSession},
+    session::{SessionKind, SessionNotes, UserSession},
 };
 use keyraft_core::{
     ClientView,
@@ -144,16 +145,36 @@ async fn evaluate(cx: &GrantContext<'_>, polled: PollOutcome) -> Result<Approval
     let session = cx.oidc.core.sessions.find_internal(&cx.req.realm, &sid, SessionKind::Online).await?;
     let session = session.filter(|session| session.user == user).ok_or(GrantError::NoSession)?;
     let nonce = notes.get(notes::NONCE).cloned();
-    let client_session = session.clients.get(&cx.client.settings.id).ok_or(GrantError::NoSession)?;
-    // Admission refuses a login that was revoked after the approval. If the time of the approval was not
-    // recorded, the client session's last use is the best estimate.
-    let recorded = device::approval_time::find(&cx.client.settings.id, &notes, &session.notes);
-    let approved_at = recorded.unwrap_or(client_session.last_use);
 
+    // Admission refuses a login that was revoked after the approval.
+    let approved_at = approval_time(cx, &session, &notes).await?;
     let evidence = AdmissionEvidence::of_token(&session, approved_at);
     let user = cx.admit(AdmissionPath::DeviceGrant, &user, evidence).await?;
     let permit = Permit::of(cx, user, scope).await?;
     Ok(Approval { permit, session: (*session).clone(), now, nonce })
+}
+
+/// Returns the time at which the user approved the request with these notes.
+///
+/// # Errors
+/// [`GrantError::NoSession`] if the client session of the approval has ended, even if a later login has started
+/// another.
+async fn approval_time(
+    cx: &GrantContext<'_>,
+    session: &UserSession,
+    request: &SessionNotes,
+) -> Result<UnixMs, GrantError> {
+    let client_session = session.clients.get(&cx.client.settings.id).ok_or(GrantError::NoSession)?;
+    // There is no receipt if a node of release 0.3.0 has handled the request or the approval. The request's
+    // time then stands in for the approval's. If that is missing too, the client session's last use does.
+    let estimate = notes::issued(request, client_session.last_use);
+    let Some(receipt) = device::receipt::hash_of_request(request) else { return Ok(estimate) };
+
+    match cx.oidc.core.sessions.presented(&session.sid, &receipt).await? {
+        PresentedCode::Fresh { notes, .. } => Ok(notes::issued(&notes, estimate)),
+        PresentedCode::Revoked | PresentedCode::Spent => Err(GrantError::NoSession),
+        PresentedCode::Unknown => Ok(estimate),
+    }
 }
 
 /// Checks the PKCE verifier against the challenge that the device code carries.

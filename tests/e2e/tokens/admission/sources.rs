@@ -2,6 +2,7 @@
 
 mod customers;
 mod impersonators;
+mod pending_grants;
 
 use std::time::Duration;
 
@@ -18,8 +19,7 @@ use crate::{
     federation::brokering::{ALIAS, Broker},
     in_process,
     login::flow_engine::{has_code, realm_with},
-    oidc::device_grant::{begin, enter, poll, television},
-    support::shop::{Shop, claims, parameter},
+    support::shop::{Shop, parameter},
     tokens::eligibility::{password_grant, put},
 };
 
@@ -270,56 +270,6 @@ async fn code_of_a_members_only_client_ends_with_the_membership() -> Result<()> 
         for code in [of_login, of_single_sign_on] {
             assert_eq!(shop.redeem(&code).await?.text("error")?, "invalid_grant", "{way}");
         }
-    }
-    Ok(())
-}
-
-#[crate::ci_test]
-async fn later_login_does_not_revive_a_revoked_approval_of_a_device() -> Result<()> {
-    for later_login in ["single sign-on", "another device"] {
-        let keyraft = in_process(&[]).await?;
-        let realm = keyraft.realm("television", json!({})).await?;
-        let shop = television(&realm, "600").await?;
-        let alice = realm.person("alice").await?;
-        let mut browser = Agent::new(&keyraft);
-        let (revoked, user_code) = begin(&shop, &[]).await?;
-        enter(&mut browser, &shop, &user_code, &alice, "accept").await?;
-
-        // The time is taken from a token, because the server's clock is ahead of the test's.
-        keyraft.advance(Duration::from_secs(2)).await?;
-        let tokens = password_grant(&shop, &alice, "openid").await?;
-        let now = claims(tokens.text("access_token")?)?["iat"].clone();
-        put(&realm, &format!("/clients/{}", shop.uuid), json!({ "notBefore": now })).await?;
-        keyraft.advance(Duration::from_secs(2)).await?;
-
-        if later_login == "single sign-on" {
-            assert!(has_single_sign_on(&shop, &mut browser).await?);
-        } else {
-            let (other, user_code) = begin(&shop, &[]).await?;
-            enter(&mut browser, &shop, &user_code, &alice, "accept").await?;
-            assert_eq!(poll(&shop, &other, &[]).await?.status, 200);
-        }
-
-        assert_eq!(poll(&shop, &revoked, &[]).await?.refusal(), (400, "invalid_grant"), "{later_login}");
-    }
-    Ok(())
-}
-
-#[crate::ci_test]
-async fn two_devices_that_one_browser_approved_both_get_tokens() -> Result<()> {
-    let keyraft = in_process(&[]).await?;
-    let realm = keyraft.realm("television", json!({})).await?;
-    let shop = television(&realm, "600").await?;
-    let alice = realm.person("alice").await?;
-    let mut browser = Agent::new(&keyraft);
-    let devices = [begin(&shop, &[]).await?, begin(&shop, &[]).await?];
-
-    for (_, user_code) in &devices {
-        enter(&mut browser, &shop, user_code, &alice, "accept").await?;
-    }
-
-    for (device_code, _) in &devices {
-        assert_eq!(poll(&shop, device_code, &[]).await?.status, 200);
     }
     Ok(())
 }

@@ -57,7 +57,7 @@ pub(super) struct Facts<'a> {
     pub(super) user: &'a UserRecord,
     pub(super) evidence: AdmissionEvidence<'a>,
     pub(super) is_locked_out: bool,
-    /// Whether the user was signed out everywhere after [`AdmissionEvidence::issued`].
+    /// Whether the user was signed out everywhere, or of the client, after [`AdmissionEvidence::issued`].
     pub(super) is_signed_out: bool,
     /// The *source* of the presented item that has ended or is disabled, if any.
     ///
