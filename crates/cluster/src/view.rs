@@ -198,9 +198,16 @@ impl ClusterView {
         if let CommandOutcome::Polled(polled) = decision.outcome { polled } else { PollOutcome::Unknown }
     }
 
-    /// Returns this client's pushed request without consuming it.
-    pub fn pushed_request(&self, realm: &RealmId, handle: &str, client: &ClientUuid) -> Option<Vec<u8>> {
-        pushed_requests::peek(&self.shared.read(), realm, handle, client, self.now).map(<[u8]>::to_vec)
+    /// Returns this client's pushed request and the time at which it was stored, without consuming it.
+    pub fn pushed_request(
+        &self,
+        realm: &RealmId,
+        handle: &str,
+        client: &ClientUuid,
+    ) -> Option<(Vec<u8>, UnixMs)> {
+        let state = self.shared.read();
+        let pushed = pushed_requests::peek(&state, realm, handle, client, self.now)?;
+        Some((pushed.value.clone(), pushed.issued))
     }
 
     /// Returns the current lease on a job.

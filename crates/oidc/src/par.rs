@@ -371,7 +371,7 @@ pub(crate) async fn find_pushed(
     // Opening the request does not consume it. The login carries the ticket, and consumes the request with it
     // when it ends.
     let ticket = Ticket::new(&handle, view.now());
-    let value = view.pushed_request(&realm.id, &handle, client).ok_or(AuthorizeError::PushedGone)?;
+    let (value, _) = view.pushed_request(&realm.id, &handle, client).ok_or(AuthorizeError::PushedGone)?;
     if ticket.is_consumed(&view, realm, client) {
         return Err(AuthorizeError::PushedGone);
     }

@@ -12,14 +12,14 @@ use std::io::{Read as _, Write as _};
 use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 use keyraft_cluster::{
     command::{HandleHash, OnceKey, OnceKind},
-    session::{InternalSid, SessionKind},
+    session::InternalSid,
 };
 use keyraft_core::{Core, Error, RealmView};
 use keyraft_crypto::{
     digest, encoding, random,
     seal::{KeyPurpose, PurposeKeys},
 };
-use keyraft_model::{Client, DurationMs};
+use keyraft_model::{Client, DurationMs, UnixMs};
 use keyraft_wire::saml::{SamlDocument, artifact::Artifact, xml::Element};
 use serde::{Deserialize, Serialize};
 
@@ -31,7 +31,7 @@ const MAX_STORED: usize = 32 << 10;
 /// The number of seconds by which the single-use marker outlives its message.
 const MARKER_MARGIN_SECS: i64 = 60;
 
-/// A message that waits for its client.
+/// A message in the form in which it is stored.
 #[derive(Serialize, Deserialize)]
 struct Stored {
     /// The message's XML, compressed with DEFLATE.
@@ -41,6 +41,15 @@ struct Stored {
     sid: Option<InternalSid>,
     /// The lifespan with which it was stored. The realm's setting may change before its marker is written.
     lifespan_secs: i64,
+}
+
+/// A message that waits for its client.
+pub(crate) struct Waiting {
+    stored: Stored,
+    /// The time at which its artifact was issued.
+    issued: UnixMs,
+    /// The single-use marker that resolving the artifact writes.
+    marker: OnceKey,
 }
 
 /// The stored messages of one client.
@@ -77,9 +86,8 @@ impl Mailbox<'_> {
         Ok(artifact)
     }
 
-    /// Returns the message of an artifact once. An unknown, expired or used artifact costs no write.
-    pub(crate) async fn take(self, artifact: &Artifact) -> Result<Option<Element>, Error> {
-        let sessions = &self.core.sessions;
+    /// Returns the message of an artifact that is neither expired nor used. This costs no write.
+    pub(crate) async fn find(self, artifact: &Artifact) -> Result<Option<Waiting>, Error> {
         let realm = &self.realm.id;
         let artifact_hash = hash(artifact);
         let marker = OnceKey {
@@ -89,26 +97,22 @@ impl Mailbox<'_> {
             id: artifact_hash,
         };
 
-        let sealed = {
-            let view = sessions.view().await?;
-            let Some(sealed) = view.pushed_request(realm, &handle(&artifact_hash), &self.client.id) else {
-                return Ok(None);
-            };
-            if view.is_taken(&marker) {
-                return Ok(None);
-            }
-            sealed
+        let view = self.core.sessions.view().await?;
+        let Some((sealed, issued)) = view.pushed_request(realm, &handle(&artifact_hash), &self.client.id)
+        else {
+            return Ok(None);
         };
-
-        let stored: Stored = self.keys().open_binary(&artifact.handle, &sealed).map_err(internal)?;
-
-        // A message that reports a login is withheld once the client's part in that session has ended.
-        if let Some(sid) = &stored.sid {
-            let session = sessions.find_internal(self.realm, sid, SessionKind::Online).await?;
-            if session.is_none_or(|session| session.clients.get(&self.client.id).is_none()) {
-                return Ok(None);
-            }
+        if view.is_taken(&marker) {
+            return Ok(None);
         }
+
+        let stored = self.keys().open_binary(&artifact.handle, &sealed).map_err(internal)?;
+        Ok(Some(Waiting { stored, issued, marker }))
+    }
+
+    /// Uses an artifact up and returns its message, unless another request has done so first.
+    pub(crate) async fn take(self, waiting: Waiting) -> Result<Option<Element>, Error> {
+        let Waiting { stored, marker, .. } = waiting;
 
         let mut xml = Vec::new();
         DeflateDecoder::new(stored.deflated.as_slice()).read_to_end(&mut xml).map_err(internal)?;
@@ -117,7 +121,7 @@ impl Mailbox<'_> {
 
         // The marker outlives the message, and any request that has already read it.
         let lifespan = DurationMs::from_secs(stored.lifespan_secs.saturating_add(MARKER_MARGIN_SECS));
-        let is_first_use = sessions.take_once(marker, lifespan).await?;
+        let is_first_use = self.core.sessions.take_once(marker, lifespan).await?;
         Ok(is_first_use.then_some(message))
     }
 

@@ -53,7 +53,7 @@ impl Delivery<'_> {
 
     /// Stores the message, and returns the form of the POST binding, or else the redirect, with its artifact.
     ///
-    /// With a `sid`, the artifact is void once that session has ended.
+    /// With a `sid`, the artifact stands for a login, and is refused once the access of that login has ended.
     pub(crate) async fn send_artifact(
         self,
         core: &Core,

@@ -59,8 +59,8 @@ pub(crate) fn peek<'a>(
     handle: &str,
     client: &ClientUuid,
     now: UnixMs,
-) -> Option<&'a [u8]> {
-    usable(state, realm, handle, client, now).map(|(_, _, pushed)| pushed.value.as_slice())
+) -> Option<&'a Pushed> {
+    usable(state, realm, handle, client, now).map(|(_, _, pushed)| pushed)
 }
 
 /// Finds a request that belongs to this client and is neither expired nor used, with its slot and key.

@@ -4,6 +4,11 @@ use axum::{
     extract::{Request, State},
     response::Response,
 };
+use keyraft_cluster::session::SessionKind;
+use keyraft_core::{
+    ClientView, Core, Error, RealmView,
+    auth::admission::{AdmissionEvidence, AdmissionPath},
+};
 use keyraft_login::realm_request::RealmRequest;
 use keyraft_macros::boxed_future;
 use keyraft_model::{EventError, EventType};
@@ -15,14 +20,15 @@ use keyraft_wire::saml::{
     xml::SAMLP,
 };
 
-use super::Mailbox;
+use super::{Mailbox, Waiting};
 use crate::{
     Saml,
     incoming::{Endpoint, Refusal, SamlFailure, unreadable},
     soap,
 };
 
-const GONE: &str = "the artifact is unknown, used, expired or another client's, or its session has ended";
+const GONE: &str =
+    "the artifact is unknown, used, expired or another client's, or the access of its login has ended";
 
 /// Handles an `ArtifactResolve`.
 pub(crate) async fn post(State(saml): State<Saml>, req: RealmRequest, request: Request) -> Response {
@@ -86,10 +92,40 @@ async fn answer(
         };
 
     let mailbox = Mailbox { core: &saml.core, realm: &req.realm, client };
-    if let Some(stored) = mailbox.take(&artifact).await? {
+    if let Some(waiting) = mailbox.find(&artifact).await?
+        && may_receive(&saml.core, &req.realm, &view, &waiting).await?
+        && let Some(stored) = mailbox.take(waiting).await?
+    {
         return soap::signed(&req.realm, client, response(SamlStatus::success()).with_child(stored));
     }
 
     emit(Refusal::invalid(EventError::InvalidArtifact, GONE).of(client));
     Ok(soap::unsigned(response(SamlStatus::success())))
+}
+
+/// Whether the client may still get a message.
+///
+/// An artifact that stands for a login is SAML's authorization code, and is refused in the same cases.
+async fn may_receive(
+    core: &Core,
+    realm: &RealmView,
+    client: &ClientView,
+    waiting: &Waiting,
+) -> Result<bool, Error> {
+    let Some(sid) = &waiting.stored.sid else { return Ok(true) };
+    let Some(session) = core.sessions.find_internal(realm, sid, SessionKind::Online).await? else {
+        return Ok(false);
+    };
+
+    // A client session that is newer than the artifact comes from a later login. The one that the artifact
+    // was issued for has then ended, for example with a revoked consent.
+    let client_session = session.clients.get(&client.settings.id);
+    if client_session.is_none_or(|client_session| client_session.started > waiting.issued) {
+        return Ok(false);
+    }
+
+    let evidence = AdmissionEvidence::of_token(&session, waiting.issued);
+    let admission =
+        core.admit(AdmissionPath::CodeGrant, realm, Some(client), &session.user, evidence).await?;
+    Ok(admission.is_ok())
 }

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::Method;
 use keyraft_harness::{
-    Agent, Keyraft,
+    Agent, Keyraft, Person,
     saml::{self, Listener, Message, SUCCESS, ServiceProvider, complete_login, soap_envelope},
 };
 use serde_json::json;
@@ -75,6 +75,54 @@ async fn artifact_is_resolved_once_by_its_client_and_only_a_login_writes() -> Re
     let (_, artifact) = form.fields.iter().find(|(name, _)| name == "SAMLart").context("no artifact")?;
     keyraft.admin(Method::POST, &realm.path(&format!("/users/{}/logout", alice.id)), None).await?;
     assert_eq!(resolve(keyraft, &wiki, artifact, true).await?.text("NameID"), None, "its session has ended");
+    Ok(())
+}
+
+/// Signs a person in, accepting a consent page if there is one, and returns the artifact.
+async fn next_artifact(agent: &mut Agent, provider: &ServiceProvider, person: &Person) -> Result<String> {
+    let page = agent.open(&provider.redirect(&provider.authn_request("", ""), None)?).await?;
+    let mut answer = complete_login(agent, page, person).await?;
+    if let Ok(mut consent) = answer.form() {
+        consent.fields.retain(|(name, _)| name != "cancel");
+        answer = agent.send(&consent).await?;
+    }
+    parameter(&answer.url, "SAMLart")
+}
+
+#[crate::ci_test]
+async fn artifact_is_refused_once_the_access_of_its_login_has_ended() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("ended-artifacts", json!({ "accessCodeLifespan": 600 })).await?;
+    let staff = realm.create("/groups", json!({ "name": "staff" })).await?;
+    let attributes = json!({
+        "saml.artifact.binding": "true", "saml.force.post.binding": "false",
+        "saml_artifact_binding_url": "https://wiki.example/artifact", "keyraft.access.groups": "/staff",
+    });
+    let wiki =
+        ServiceProvider::create(&realm, "wiki", attributes, json!({ "consentRequired": true })).await?;
+    let blog = ServiceProvider::create(&realm, "blog", json!({}), json!({})).await?;
+    let alice = realm.person_with("alice", json!({ "groups": ["/staff"] })).await?;
+    let user = realm.path(&format!("/users/{}", alice.id));
+    let name_in =
+        async |artifact: &str| anyhow::Ok(resolve(&keyraft, &wiki, artifact, true).await?.text("NameID"));
+
+    // The other client keeps the user session alive when the consent is revoked.
+    let mut agent = Agent::new(&keyraft);
+    blog.sign_in(&mut agent, &alice).await?;
+    let revoked = next_artifact(&mut agent, &wiki, &alice).await?;
+    keyraft.admin(Method::DELETE, &format!("{user}/consents/https%3A%2F%2Fwiki.example"), None).await?;
+    let later = next_artifact(&mut agent, &wiki, &alice).await?;
+    assert_eq!(name_in(&revoked).await?, None, "a later login does not revive it");
+    assert_eq!(name_in(&later).await?.as_deref(), Some("alice"));
+
+    let artifact = next_artifact(&mut agent, &wiki, &alice).await?;
+    keyraft.admin(Method::DELETE, &format!("{user}/groups/{staff}"), None).await?;
+    assert_eq!(name_in(&artifact).await?, None, "the user may not use the client");
+
+    keyraft.admin(Method::PUT, &format!("{user}/groups/{staff}"), None).await?;
+    let artifact = next_artifact(&mut agent, &wiki, &alice).await?;
+    keyraft.admin(Method::PUT, &user, Some(json!({ "enabled": false }))).await?;
+    assert_eq!(name_in(&artifact).await?, None, "the user is disabled");
     Ok(())
 }
 

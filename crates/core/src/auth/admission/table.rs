@@ -29,7 +29,7 @@ pub enum AdmissionPath {
     RequiredAction,
     /// An administrator's impersonation of a user.
     Impersonation,
-    /// The authorization code grant.
+    /// The authorization code grant, and the resolution of a SAML artifact that stands for a login.
     CodeGrant,
     /// The device authorization grant.
     DeviceGrant,
