@@ -82,20 +82,19 @@ fn standard_pattern(kind: DateKind, time: DateTime, options: &str, is_xml_schema
     })
 }
 
-/// The patterns of a named style, such as `short`.
+/// The patterns of a named style, such as `short`, as in Java 21 and later, but with a plain space before AM and PM.
 struct Style {
     day: &'static str,
-    separator: &'static str,
     clock: &'static str,
 }
 
 impl Style {
     fn named(name: &str) -> Option<Self> {
         Some(match name {
-            "short" => Self { day: "M/d/yy", separator: ", ", clock: "h:mm a" },
-            "medium" | "" => Self { day: "MMM d, y", separator: ", ", clock: "h:mm:ss a" },
-            "long" => Self { day: "MMMM d, y", separator: " 'at' ", clock: "h:mm:ss a z" },
-            "full" => Self { day: "EEEE, MMMM d, y", separator: " 'at' ", clock: "h:mm:ss a zzzz" },
+            "short" => Self { day: "M/d/yy", clock: "h:mm a" },
+            "medium" | "" => Self { day: "MMM d, y", clock: "h:mm:ss a" },
+            "long" => Self { day: "MMMM d, y", clock: "h:mm:ss a z" },
+            "full" => Self { day: "EEEE, MMMM d, y", clock: "h:mm:ss a zzzz" },
             _ => return None,
         })
     }
@@ -109,8 +108,7 @@ pub(super) fn expand_style(kind: DateKind, format: &str) -> String {
         (Some(style), _, DateKind::Date) => style.day.to_owned(),
         (Some(style), _, DateKind::Time) => style.clock.to_owned(),
         (Some(for_day), Some(for_clock), DateKind::DateTime) => {
-            let separator = if for_day.separator == for_clock.separator { for_day.separator } else { ", " };
-            format!("{}{separator}{}", for_day.day, for_clock.clock)
+            format!("{}, {}", for_day.day, for_clock.clock)
         }
         _ => format.to_owned(),
     }

@@ -16,7 +16,9 @@ const STRING: &[&str] = &[
     "«S»?right_pad(«I», «S»)", "«S»?substring(«I»)", "«S»?truncate(«I»)", "«S»?truncate_c(«I», '..')",
     "«S»?truncate_w(«I», «S»)", "«S»?truncate(«I» + 4, '.', 0)", "«S»[«G»]", "«S»[«I»]", "«Q»?join(«S»)",
     "«Q»?join('|', «S», «S»)", "(«Q»?first!'-')", "(«Q»[(«I»)?abs]!'-')", "echo(«S»)", "twice(«S»)",
-    "«S»?switch(«S», 'p', 'q')", "(«N» % 1000000 * 1000000)?number_to_datetime?string(«D»)", "«H»?keys?join('')",
+    "«S»?switch(«S», 'p', 'q')", "«H»?keys?join('')",
+    // Java writes a narrow no-break space before AM and PM. It must be a plain one before a further built-in changes the text.
+    r"(«N» % 1000000 * 1000000)?number_to_datetime?string(«D»)?replace('\x202F', ' ')",
 ];
 
 #[rustfmt::skip]
