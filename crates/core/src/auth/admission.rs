@@ -133,6 +133,12 @@ impl<'a> AdmissionEvidence<'a> {
         Self { presented, offline_since, ..Self::of_session(&session.notes, issued) }
     }
 
+    /// Returns the evidence of a SAML artifact that was issued at this time.
+    pub fn of_artifact(session: &'a UserSession, issued: UnixMs) -> Self {
+        let presented = Some(Presented::Artifact(session, issued));
+        Self { presented, ..Self::of_session(&session.notes, issued) }
+    }
+
     /// Returns the evidence of an API key. `notes` are those that the key copied from its session.
     pub fn of_api_key(access: &'a AgentAccess, notes: &'a SessionNotes) -> Self {
         Self { presented: Some(Presented::AgentAccess(access)), ..Self::of_session(notes, access.issued()) }

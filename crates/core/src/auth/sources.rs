@@ -50,6 +50,8 @@ pub enum Presented<'a> {
     Cookie(&'a UserSession),
     /// A token or a client's cookie, with its time of issue.
     Token(&'a UserSession, UnixMs),
+    /// A SAML artifact, with its time of issue. Unlike a token's, that time is exact to the millisecond.
+    Artifact(&'a UserSession, UnixMs),
     /// An authorization code, or a session of which only the notes are known.
     Code {
         /// The notes of the session.
@@ -118,10 +120,10 @@ impl<'a> Sources<'a> {
     pub(super) fn of(presented: Presented<'a>, client: Option<&ClientUuid>) -> Self {
         match presented {
             Presented::Cookie(session) => Self::of_notes(&session.notes, session.started),
-            Presented::Token(session, issued) => Self {
-                membership: client.map(|client| MembershipNeed::of_token(session, client, issued)),
-                ..Self::of_notes(&session.notes, session.started)
-            },
+            Presented::Token(session, issued) => {
+                Self::of_client_session(session, client, end_of_second(issued))
+            }
+            Presented::Artifact(session, issued) => Self::of_client_session(session, client, issued),
             // The request that issued the code may also have created the provider link. That link is then
             // younger than `issued`, the start of the request, and would wrongly count as a new one. So links
             // are compared only with a login time that the session has noted. Without one, the latest
@@ -132,6 +134,14 @@ impl<'a> Sources<'a> {
                 ..Self::of_notes(session_notes, issued)
             },
             Presented::AgentAccess(access) => Self::of_agent_access(access),
+        }
+    }
+
+    /// Returns the sources of something that a client session issued no later than `issued`.
+    fn of_client_session(session: &'a UserSession, client: Option<&ClientUuid>, issued: UnixMs) -> Self {
+        Self {
+            membership: client.map(|client| MembershipNeed::of_client_session(session, client, issued)),
+            ..Self::of_notes(&session.notes, session.started)
         }
     }
 

@@ -124,7 +124,7 @@ async fn may_receive(
         return Ok(false);
     }
 
-    let evidence = AdmissionEvidence::of_token(&session, waiting.issued);
+    let evidence = AdmissionEvidence::of_artifact(&session, waiting.issued);
     let admission =
         core.admit(AdmissionPath::CodeGrant, realm, Some(client), &session.user, evidence).await?;
     Ok(admission.is_ok())

@@ -13,7 +13,10 @@ use serde_json::json;
 use url::Url;
 
 use super::sso::change;
-use crate::{keyraft, storage::raft_command_counts::Counted, support::shop::parameter};
+use crate::{
+    in_process, keyraft, login::flow_engine::realm_with, storage::raft_command_counts::Counted,
+    support::shop::parameter,
+};
 
 /// Sends an `ArtifactResolve`, and returns the envelope with the response.
 pub(super) async fn resolve(
@@ -123,6 +126,37 @@ async fn artifact_is_refused_once_the_access_of_its_login_has_ended() -> Result<
     let artifact = next_artifact(&mut agent, &wiki, &alice).await?;
     keyraft.admin(Method::PUT, &user, Some(json!({ "enabled": false }))).await?;
     assert_eq!(name_in(&artifact).await?, None, "the user is disabled");
+    Ok(())
+}
+
+#[crate::ci_test]
+async fn artifact_of_a_members_only_client_stays_refused_when_its_user_rejoins() -> Result<()> {
+    const FLOW: &str =
+        "A cookie, A { C { R configured, A organization(requiresUserMembership=true) } }, A { R up }";
+    let keyraft = in_process(&[]).await?;
+    let realm =
+        realm_with(&keyraft, &[("browserFlow", FLOW)], json!({ "organizationsEnabled": true })).await?;
+    let acme = realm.create("/organizations", json!({ "name": "Acme" })).await?;
+    let members = realm.path(&format!("/organizations/{acme}/members"));
+    let attributes = json!({
+        "saml.artifact.binding": "true", "saml.force.post.binding": "false",
+        "saml_artifact_binding_url": "https://wiki.example/artifact",
+    });
+    let wiki = ServiceProvider::create(&realm, "wiki", attributes, json!({})).await?;
+    let alice = realm.person("alice").await?;
+    keyraft.admin(Method::POST, &members, Some(json!(alice.id))).await?;
+    let mut agent = Agent::new(&keyraft);
+
+    // With several rounds, the user rejoins at least once within the second in which the artifact was issued.
+    for _ in 0..4 {
+        let ended = next_artifact(&mut agent, &wiki, &alice).await?;
+        keyraft.admin(Method::DELETE, &format!("{members}/{}", alice.id), None).await?;
+        keyraft.admin(Method::POST, &members, Some(json!(alice.id))).await?;
+        let later = next_artifact(&mut agent, &wiki, &alice).await?;
+
+        assert_eq!(resolve(&keyraft, &wiki, &ended, true).await?.text("NameID"), None);
+        assert_eq!(resolve(&keyraft, &wiki, &later, true).await?.text("NameID").as_deref(), Some("alice"));
+    }
     Ok(())
 }
 

@@ -52,7 +52,7 @@ impl MembershipNeed {
         }
     }
 
-    pub(super) fn of_token(session: &UserSession, client: &ClientUuid, issued: UnixMs) -> Self {
+    pub(super) fn of_client_session(session: &UserSession, client: &ClientUuid, issued: UnixMs) -> Self {
         let need = match session.clients.get(client) {
             Some(client_session) => Self::read(client_session.notes.get(NOTE), client_session.started),
             None => Self::read(None, session.started),
@@ -60,7 +60,7 @@ impl MembershipNeed {
 
         // A later login renews the note of the client session. That must not revive a token from before the
         // membership ended, so the token's own time counts if it is earlier.
-        Self { since: need.since.min(end_of_second(issued)), ..need }
+        Self { since: need.since.min(issued), ..need }
     }
 
     /// An authorization code has a copy of its client session's note. Without one it counts as exempt, and is
