@@ -1,8 +1,8 @@
 //! The authenticators, one file each. Their descriptors are in `keyraft_realm::flows::providers`.
 //!
-//! Every authenticator implements [`Authenticate`], with which the flow interpreter decides a step without
-//! any I/O. One that a browser answers also implements [`Form`], which shows its page and checks the answer.
-//! The engine treats an authenticator specially by its [`Property`] values.
+//! Every authenticator implements `Authenticate`, with which the flow interpreter decides a step without
+//! any I/O. One that a browser answers also implements `Form`, which shows its page and checks the answer.
+//! The engine treats an authenticator specially by its `Property` values.
 
 mod allow_access;
 mod choose_user;

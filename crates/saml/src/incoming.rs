@@ -1,8 +1,8 @@
 //! The checks that every message from a client passes: its client, signature, destination and age.
 //!
-//! [`Endpoint::accept`] runs them in order. It finds the client that the message names as its issuer,
+//! `Endpoint::accept` runs them in order. It finds the client that the message names as its issuer,
 //! verifies the signature as that client's settings demand, and only then reads and checks the content. The
-//! result is the [`Step`] that the caller takes next.
+//! result is the `Step` that the caller takes next.
 
 mod refusal;
 

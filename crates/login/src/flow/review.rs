@@ -1,6 +1,6 @@
 //! Finds flows that admit nobody or anybody, by running the interpreter for sample users who answer correctly.
 //!
-//! The flow's conditions name roles, scopes, attributes and levels, called traits here. A [`Trial`] gives
+//! The flow's conditions name roles, scopes, attributes and levels, called traits here. A `Trial` gives
 //! each sample user every combination of those traits, and follows every choice of "try another way". The
 //! warnings come from the paths that passed and failed, and from the shape of the flow. The work is limited,
 //! so a trial can be incomplete.

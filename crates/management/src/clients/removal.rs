@@ -24,7 +24,7 @@ use crate::Administration;
 
 #[checked_operations]
 impl Administration<'_> {
-    /// Deletes a client with its roles, consents and service account; its sessions end. A [copy](deleted) is
+    /// Deletes a client with its roles, consents and service account; its sessions end. A copy is
     /// kept.
     ///
     /// # Errors

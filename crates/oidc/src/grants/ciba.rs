@@ -1,6 +1,6 @@
 //! `urn:openid:params:grant-type:ciba` (CIBA Core section 10.1): a client redeems a request that the user has approved.
 //!
-//! The `auth_req_id` is a sealed [`Ticket`], and the user's decision is stored like that of a device grant. A
+//! The `auth_req_id` is a sealed `Ticket`, and the user's decision is stored like that of a device grant. A
 //! poll reads the decision without consuming it. Only after the user has passed the checks for signing in
 //! (admission) is the approval consumed and a session started.
 

@@ -5,7 +5,7 @@
 //!
 //! If used refresh tokens are revoked, tokens rotate: they form a chain in the client session, and a Raft
 //! command spends the presented token and records its successor. A client with scripts or hooks spends the
-//! token only after the new tokens are built; see [`PendingRotation`].
+//! token only after the new tokens are built; see `PendingRotation`.
 //!
 //! A new "epoch" begins when the cluster has lost its Raft log, and with it the record of spent tokens. A
 //! token from before that loss cannot be looked up in its chain like a later one, so the functions that

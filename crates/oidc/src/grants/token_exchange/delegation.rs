@@ -1,7 +1,7 @@
 //! Exchanges a user's token and an actor's token for one that names both (RFC 8693 sections 4.1 and 4.4).
 //!
 //! The first actor is the one to whom the user consented. A client that is in the audience of a delegated token can
-//! continue the chain. Each exchange adds a [`Hop`] to the chain, and checks every party of the chain again.
+//! continue the chain. Each exchange adds a `Hop` to the chain, and checks every party of the chain again.
 //!
 //! The result is only an access token. It has at most the subject token's scope and lifespan, and names the
 //! actors in `act`.
