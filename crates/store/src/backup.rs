@@ -59,14 +59,25 @@ impl Snapshot {
         &self.steps
     }
 
-    /// Returns the tables that existed, the [short-lived](SHORT_LIVED) ones first.
+    /// Returns the tables that existed, the short-lived ones first.
     ///
     /// Each table comes after the table that its foreign key refers to.
     pub fn tables(&self) -> impl Iterator<Item = &'static Table> {
-        let short_lived =
-            SHORT_LIVED.iter().filter_map(|name| tables().iter().find(|table| table.name == *name));
-        let others = tables().iter().filter(|table| !SHORT_LIVED.contains(&table.name.as_str()));
-        short_lived.chain(others).filter(|table| self.steps.contains(&table.step))
+        self.short_lived_tables().chain(self.lasting_tables())
+    }
+
+    /// Returns the [short-lived](SHORT_LIVED) tables that existed. Read them before any other table is scanned.
+    pub fn short_lived_tables(&self) -> impl Iterator<Item = &'static Table> {
+        self.existing_tables().filter(|table| SHORT_LIVED.contains(&table.name.as_str()))
+    }
+
+    /// Returns the other tables that existed, each after the table that its foreign key refers to.
+    pub fn lasting_tables(&self) -> impl Iterator<Item = &'static Table> {
+        self.existing_tables().filter(|table| !SHORT_LIVED.contains(&table.name.as_str()))
+    }
+
+    fn existing_tables(&self) -> impl Iterator<Item = &'static Table> {
+        tables().iter().filter(|table| self.steps.contains(&table.step))
     }
 
     /// Returns the data keys, newest first.
@@ -74,10 +85,10 @@ impl Snapshot {
         data_keys::list(&self.tx).await
     }
 
-    /// Returns the number of rows in all tables.
-    pub async fn count(&self) -> Result<u64, Error> {
+    /// Returns the number of rows in the [lasting tables](Self::lasting_tables), which it scans.
+    pub async fn count_lasting_rows(&self) -> Result<u64, Error> {
         let mut count = 0;
-        for table in self.tables() {
+        for table in self.lasting_tables() {
             for row in self.tx.rows(table.count, Vec::new()).await? {
                 count += row.int(tables::TOTAL)?.unsigned_abs();
             }

@@ -102,24 +102,43 @@ async fn write_snapshot(
     let header = Header::new(now, snapshot.steps().to_vec(), data_keys);
     let mut writer = BackupWriter::begin(to, &header, checksum_key(&header, masters)?)?;
 
-    progress.begin(Stage::new("counting rows", None));
-    let rows = snapshot.count().await?;
+    // These tables come even before the count: on CockroachDB, their snapshot can expire while it scans the
+    // large tables.
+    progress.begin(Stage::new("backing up short-lived rows", None));
+    for table in snapshot.short_lived_tables() {
+        write_table(snapshot, table, &mut writer, progress).await?;
+    }
 
-    progress.begin(Stage::new("backing up rows", Some(rows)));
-    for table in snapshot.tables() {
-        writer.table(&TableStart::of(table))?;
-        let mut last = None;
-        loop {
-            let mut page = snapshot.page(table, last.as_ref()).await?;
-            page.iter().try_for_each(|row| writer.row(row))?;
-            progress.advance(page.len());
-            last = page.pop();
-            if last.is_none() {
-                break;
-            }
+    progress.begin(Stage::new("counting rows", None));
+    let lasting_rows = snapshot.count_lasting_rows().await?;
+
+    progress.begin(Stage::new("backing up rows", Some(lasting_rows)));
+    for table in snapshot.lasting_tables() {
+        write_table(snapshot, table, &mut writer, progress).await?;
+    }
+
+    Ok(Contents { rows: writer.finish()?, header })
+}
+
+async fn write_table(
+    snapshot: &Snapshot,
+    table: &Table,
+    writer: &mut BackupWriter<impl Write>,
+    progress: &StageCounter,
+) -> Result<(), BackupError> {
+    writer.table(&TableStart::of(table))?;
+
+    let mut last = None;
+    loop {
+        let mut page = snapshot.page(table, last.as_ref()).await?;
+        page.iter().try_for_each(|row| writer.row(row))?;
+        progress.advance(page.len());
+
+        last = page.pop();
+        if last.is_none() {
+            return Ok(());
         }
     }
-    Ok(Contents { rows: writer.finish()?, header })
 }
 
 /// Reads a backup to its end, and checks that this release can restore it with these master keys.

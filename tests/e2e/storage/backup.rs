@@ -154,6 +154,22 @@ async fn restore_reports_and_skips_rows_whose_parent_is_missing() -> Result<()> 
 }
 
 #[crate::ci_test]
+async fn backup_from_cockroachdb_reads_the_short_lived_tables_before_it_scans_the_users() -> Result<()> {
+    let Some(database) = Database::on_postgres()? else {
+        skip("it needs PostgreSQL: KEYRAFT_TEST_PG_URL");
+        return Ok(());
+    };
+    let database = database.behind_cockroach_proxy()?;
+    let folder = Folder::new()?;
+    let [file, data] = ["backup", "data"].map(|name| folder.path().join(name));
+    let source = server(&[("KEYRAFT_DB_URL", &database.url())]).await?;
+
+    assert_ends(&mut backup(&source, &file)?, 0, "Backed up")?;
+
+    assert_ends(&mut restore(&data, &file), 0, "Restored")
+}
+
+#[crate::ci_test]
 async fn export_from_cockroachdb_is_a_historical_read_of_no_short_lived_table() -> Result<()> {
     let Some(database) = Database::on_postgres()? else {
         skip("it needs PostgreSQL: KEYRAFT_TEST_PG_URL");
