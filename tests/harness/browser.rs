@@ -17,12 +17,7 @@ use thirtyfour::{
 };
 
 use crate::{
-    child::{Child, free_port},
-    eventually, not_yet,
-    otp::code_now,
-    ready_if,
-    realm::Person,
-    skip::skip,
+    child::Child, eventually, not_yet, otp::code_now, ports::free_port, ready_if, realm::Person, skip::skip,
     tools::find_program,
 };
 

@@ -2,10 +2,8 @@
 
 use std::{
     fs::File,
-    net::TcpListener,
     path::{Path, PathBuf},
     process::{Command, ExitStatus, Stdio},
-    sync::{Mutex, PoisonError},
     time::{Duration, Instant},
 };
 
@@ -232,35 +230,4 @@ impl Child {
 pub(crate) fn tail(log: &str) -> String {
     let lines: Vec<&str> = log.lines().collect();
     lines[lines.len().saturating_sub(30)..].join("\n")
-}
-
-/// Ports below the ephemeral ranges of Linux, macOS and Windows, and below the node ports of Kubernetes.
-const PORTS: std::ops::Range<u16> = 20_000..30_000;
-
-/// A port of 127.0.0.1 that nothing listens on, and that was not given to another test of this process.
-///
-/// # Errors
-/// No port is free.
-pub fn free_port() -> Result<u16> {
-    static NEXT: Mutex<Option<u16>> = Mutex::new(None);
-    let mut next = NEXT.lock().unwrap_or_else(PoisonError::into_inner);
-    // Concurrent processes start at different offsets.
-    let first = match *next {
-        Some(port) => port,
-        None => PORTS.start + u16::try_from(std::process::id() % 100)? * 100,
-    };
-    let port = (first..PORTS.end)
-        .chain(PORTS.start..first)
-        .find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
-    let port = port.with_context(|| format!("no port of {PORTS:?} is free"))?;
-    *next = Some(if port + 1 < PORTS.end { port + 1 } else { PORTS.start });
-    Ok(port)
-}
-
-/// Returns `count` distinct free ports of 127.0.0.1.
-///
-/// # Errors
-/// Not enough ports are free.
-pub(crate) fn free_ports(count: usize) -> Result<Vec<u16>> {
-    (0..count).map(|_| free_port()).collect()
 }

@@ -9,11 +9,7 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use crate::{
-    child::{Child, free_port},
-    skip::skip,
-    tools::find_program,
-};
+use crate::{child::Child, ports::free_port, skip::skip, tools::find_program};
 
 /// The realm of every [`MitKdc`].
 pub const REALM: &str = "EXAMPLE.TEST";

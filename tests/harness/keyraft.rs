@@ -20,9 +20,10 @@ use tokio::sync::Mutex;
 use uuid::Uuid;
 
 use crate::{
-    child::{Child, free_port, tail},
+    child::{Child, tail},
     database::Database,
     eventually, not_yet, pool,
+    ports::free_port,
     realm::Realm,
     realm_keys, skip,
 };

@@ -16,14 +16,16 @@ use serde_json::Value;
 use self::node::Node;
 use crate::{
     Wait,
-    child::{Child, free_port, free_ports},
+    child::Child,
     database::Database,
     dns::Dns,
     edges::Edges,
     fault_proxy::{Condition, FaultProxy},
     front::LoadBalancer,
     keyraft::Keyraft,
-    not_yet, ready_if,
+    not_yet,
+    ports::free_port,
+    ready_if,
     visitor::{ADMINISTRATOR, ClusterClient, PASSWORD},
 };
 
@@ -140,7 +142,7 @@ impl Nodes {
         let url =
             |place| proxies.get(place).map_or_else(|| database.url(), |proxy| database.url_through(proxy));
         // Cluster, HTTP and management ports.
-        let free = free_ports(3 * all)?;
+        let free = (0..3 * all).map(|_| free_port()).collect::<Result<Vec<_>>>()?;
         let (ports, http_ports) = free.split_at(all);
         let edges = if setup.edges { Some(Edges::start(ports).await?) } else { None };
         let reached = |place: usize| edges.as_ref().map_or(ports[place], |edges| edges.port(place));

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use url::Url;
 
-use crate::child::{Child, free_port};
 use crate::tools::find_program;
+use crate::{child::Child, ports::free_port};
 
 /// A running `PgBouncer`, which ends with the value.
 #[derive(Debug)]

@@ -5,8 +5,8 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 
-use crate::child::{Child, free_port};
 use crate::tools::postgres_program;
+use crate::{child::Child, ports::free_port};
 
 /// Two servers. Replication is synchronous, so a promoted standby has every committed write.
 #[derive(Debug)]

@@ -6,9 +6,9 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
-use crate::child::{Child, free_port};
 use crate::skip::skip;
 use crate::tools::{find_program, folder, python_with};
+use crate::{child::Child, ports::free_port};
 
 /// Returns a Python interpreter that has the pinned SCIM packages, or skips the test (`None`) without Python.
 ///

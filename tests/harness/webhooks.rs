@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 
 use crate::{
     Wait,
-    child::{Child, free_port},
+    child::Child,
+    ports::free_port,
     ready_if,
     realm::Realm,
     skip::skip,

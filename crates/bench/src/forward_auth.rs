@@ -3,7 +3,6 @@
 //! The load generator plays the reverse proxy. Each check carries a signed-in user's cookie and must return their name.
 
 use std::{
-    net::TcpListener,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
@@ -18,6 +17,7 @@ use crate::{
     browser::Browser,
     http::{Http, HttpRequest},
     measure::{self, Contender, RunSettings},
+    ports::free_port,
     print_line, process,
     scenario::Scenario,
     server::Server,
@@ -143,7 +143,7 @@ async fn keyraft(base: &str) -> Result<Check> {
 /// Starts oauth2-proxy with sessions in cookies and without request logs, and signs in to it. A minimal cookie holds
 /// no tokens.
 async fn oauth2_proxy(binary: &Path, base: &str, is_minimal: bool) -> Result<(Oauth2Proxy, Check)> {
-    let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+    let address = format!("127.0.0.1:{}", free_port()?);
     let client_id = format!("proxy-{is_minimal}");
     let site = format!("http://{address}/oauth2");
     let client =

@@ -5,7 +5,7 @@
 use std::{
     fs::File,
     io::{BufWriter, Write as _},
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
@@ -20,6 +20,7 @@ use url::Url;
 use crate::{
     http::{Http, HttpRequest, HttpResponse},
     peer::Peer,
+    ports::free_port,
     print_line, process,
     server::Server,
     setup, user_search,
@@ -89,7 +90,7 @@ impl Directory {
             .output()
             .context("cannot run slapadd")?;
         ensure!(filled.status.success(), "slapadd failed: {}", String::from_utf8_lossy(&filled.stderr));
-        let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
+        let port = free_port()?;
         let mut slapd = Command::new("slapd");
         slapd
             .args(["-d", "0", "-h", &format!("ldap://127.0.0.1:{port}"), "-f"])

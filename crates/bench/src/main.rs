@@ -23,6 +23,9 @@ mod measure;
 mod migrate;
 mod overload;
 mod peer;
+#[path = "../../../tests/harness/ports.rs"]
+#[expect(unreachable_pub, reason = "the end-to-end harness exports this module's function")]
+mod ports;
 mod process;
 mod realms;
 mod relay;

@@ -1,7 +1,6 @@
 //! Starts Keyraft in its own folder and measures its startup time.
 
 use std::{
-    net::TcpListener,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
@@ -13,6 +12,7 @@ use keyraft_crypto::{encoding, random};
 use crate::{
     http::{Http, HttpRequest},
     peer::Peer,
+    ports::free_port,
     process, setup,
 };
 
@@ -75,7 +75,7 @@ impl Server {
     ) -> Result<(Self, StartUp)> {
         let folder = std::env::temp_dir().join(format!("keyraft-bench-{}", std::process::id()));
         std::fs::create_dir_all(&folder)?;
-        let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
+        let port = free_port()?;
         let launch = || launch(binary, command, &folder, port, admin, variables);
         let began = Instant::now();
         let mut server = Self { process: launch()?, folder: folder.clone(), port };
@@ -96,7 +96,7 @@ impl Server {
         variables: &[(&str, &str)],
         admin: (&str, &str),
     ) -> Result<Self> {
-        let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
+        let port = free_port()?;
         let mut server =
             Self { process: launch(binary, "start-dev", &folder, port, admin, variables)?, folder, port };
         server.first_token(admin).await?;

@@ -1,7 +1,6 @@
 //! Starts three Keyraft nodes in production mode, as one cluster on one database.
 
 use std::{
-    net::TcpListener,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
@@ -9,7 +8,7 @@ use std::{
 
 use anyhow::{Context as _, Result, bail};
 
-use crate::{http::Http, peer::Peer, process, relay::Network, setup};
+use crate::{http::Http, peer::Peer, ports::free_port, process, relay::Network, setup};
 
 /// The admin credentials. Production mode rejects a short password.
 pub(crate) const ADMIN: (&str, &str) = ("admin", "not-short-at-all-for-a-benchmark");
@@ -45,12 +44,10 @@ impl Servers {
         folder: PathBuf,
         variables: &[(&str, &str)],
     ) -> Result<Self> {
-        let held: Vec<_> = (0..9).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<Result<_, _>>()?;
-        let ports: Vec<u16> = held.iter().map(|port| Ok(port.local_addr()?.port())).collect::<Result<_>>()?;
+        let ports = (0..9).map(|_| free_port()).collect::<Result<Vec<_>>>()?;
         let (peers, http_ports) = ports.split_at(3);
         let advertised = peers.iter().map(|port| network.map_or(Ok(*port), |network| network.relay(*port)));
         let all: Vec<_> = advertised.map(|port| Ok(format!("127.0.0.1:{}", port?))).collect::<Result<_>>()?;
-        drop(held);
         let mut servers = Self { nodes: Vec::new(), management: Vec::new(), folder };
         for index in 0..3 {
             let folder = servers.folder.join(index.to_string());

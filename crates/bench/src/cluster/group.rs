@@ -1,7 +1,6 @@
 //! Starts and stops the three processes of a Raft group.
 
 use std::{
-    net::TcpListener,
     path::{Path, PathBuf},
     process::Stdio,
     time::{Duration, Instant},
@@ -16,7 +15,7 @@ use tokio::{
 };
 
 use super::replica::Burst;
-use crate::process;
+use crate::{ports::free_port, process};
 
 /// The time allowed for any response of a node.
 const TIMEOUT: Duration = Duration::from_mins(2);
@@ -66,13 +65,7 @@ struct Node {
 impl Group {
     /// Starts the nodes in empty folders and waits until each has had a write acknowledged.
     pub(crate) async fn start(program: &Program, storage: LogStorage, folder: &Path) -> Result<Self> {
-        let held: Vec<_> =
-            (0..2 * COUNT).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<Result<_, _>>()?;
-        let ports: Vec<_> = held
-            .iter()
-            .map(|listener| Ok(listener.local_addr()?.port().to_string()))
-            .collect::<Result<_>>()?;
-        drop(held);
+        let ports = (0..2 * COUNT).map(|_| Ok(free_port()?.to_string())).collect::<Result<Vec<_>>>()?;
         let folder = folder.join(format!("{}-{storage:?}", program.name));
         let mut group =
             Self { program: program.clone(), storage, folder, ports: ports.join(","), nodes: Vec::new() };

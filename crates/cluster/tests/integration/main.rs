@@ -7,10 +7,13 @@ mod epochs;
 mod members;
 mod network;
 mod parallel;
+#[path = "../../../../tests/harness/ports.rs"]
+mod ports;
 mod snapshots;
 mod survival;
 #[path = "../../../../tests/harness/wait.rs"]
 #[expect(dead_code, reason = "the end-to-end harness uses all of this module")]
 mod wait;
 
+use ports::free_port;
 use wait::{eventually, not_yet};

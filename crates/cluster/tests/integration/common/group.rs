@@ -1,8 +1,7 @@
 //! Several nodes in one process, over loopback and TLS, with real files.
 
 use std::{
-    collections::BTreeMap,
-    net::{SocketAddr, TcpListener},
+    collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
 
@@ -14,7 +13,7 @@ use keyraft_cluster::{
 use keyraft_model::UserId;
 
 use super::{Folder, start};
-use crate::{eventually, not_yet, ready_if};
+use crate::{eventually, free_port, not_yet, ready_if};
 
 /// The nodes; each is named by its id.
 pub struct Nodes {
@@ -34,8 +33,7 @@ impl Nodes {
 
     /// Starts `count` nodes with adjusted settings.
     pub async fn start_with(count: u64, adjust: fn(&mut ClusterSettings)) -> Self {
-        let members =
-            (1..=count).map(|id| (id, Member::new(format!("node-{id}"), free_address().to_string())));
+        let members = (1..=count).map(|id| (id, Member::new(format!("node-{id}"), free_address())));
         let members: BTreeMap<_, _> = members.collect();
         let folders = members.keys().map(|id| (*id, Folder::new())).collect();
         let mut nodes = Self { members, folders, running: BTreeMap::new(), seeds: vec![[7; 32]], adjust };
@@ -81,7 +79,7 @@ impl Nodes {
     pub async fn resume(&mut self, id: u64) {
         let opened = eventually(async || match Cluster::open(self.settings(id)).await {
             // The previous instance is still shutting down.
-            Err(error @ (Error::Storage(_) | Error::Network(_))) => Err(not_yet(error)),
+            Err(Error::Storage(cause) | Error::Network(cause)) => Err(not_yet(cause)),
             other => Ok(other?),
         });
         let cluster = opened.await.unwrap();
@@ -125,8 +123,8 @@ pub fn relaxed_timing() -> RaftTiming {
 }
 
 /// Returns an unused address.
-pub fn free_address() -> SocketAddr {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
+fn free_address() -> String {
+    format!("127.0.0.1:{}", free_port().unwrap())
 }
 
 /// Retries a command until it gets a response, as a browser would. An attempt without a response may have been applied.
@@ -159,4 +157,11 @@ async fn retry(cluster: &Cluster, ask: impl Fn() -> Command) -> CommandOutcome {
         other => Ok(other?),
     });
     outcome.await.unwrap()
+}
+
+/// Two nodes with one address cannot both start. Ports that the kernel chooses repeat well within this many calls.
+#[test]
+fn no_address_is_handed_out_twice() {
+    let addresses: BTreeSet<String> = (0..1_000).map(|_| free_address()).collect();
+    assert_eq!(addresses.len(), 1_000);
 }

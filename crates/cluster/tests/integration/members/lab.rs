@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     fs,
-    net::{SocketAddr, TcpListener},
+    net::SocketAddr,
     path::{Path, PathBuf},
     sync::{
         Arc, Mutex,
@@ -19,7 +19,7 @@ use keyraft_cluster::{
     Status,
 };
 
-use crate::{eventually, not_yet, ready_if};
+use crate::{eventually, free_port, not_yet, ready_if};
 
 /// An in-memory implementation of the cluster's registry.
 #[derive(Debug, Default)]
@@ -118,12 +118,6 @@ impl Drop for Lab {
     }
 }
 
-/// Returns ports that are currently free.
-fn free_ports(count: usize) -> Vec<u16> {
-    let held: Vec<_> = (0..count).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-    held.iter().map(|listener| listener.local_addr().unwrap().port()).collect()
-}
-
 impl Lab {
     /// Creates `count` nodes without starting them.
     pub fn new(count: usize) -> Self {
@@ -132,7 +126,7 @@ impl Lab {
             drop(tracing_subscriber::fmt::try_init());
         }
         let folder = std::env::temp_dir().join(format!("keyraft-members-{:032x}", rand::random::<u128>()));
-        let ports = free_ports(count + 2);
+        let ports: Vec<u16> = (0..count + 2).map(|_| free_port().unwrap()).collect();
         let node = |index: usize| Node {
             name: format!("k-{index}"),
             addr: format!("127.0.0.1:{}", ports[index]),
