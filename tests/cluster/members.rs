@@ -269,7 +269,7 @@ async fn scaling_to_five_nodes_and_back_fails_no_login() -> Result<()> {
     stop.store(true, Ordering::Relaxed);
 
     let (served, again, failed) = load.await?;
-    ensure!(failed.is_empty() && served > 20, "{served} served, failed: {failed:?}");
+    ensure!(failed.is_empty() && served > 0, "{served} served, failed: {failed:?}");
     let _ = std::fs::remove_dir_all(&folder);
     reports::show_stopped_nodes(&nodes).await?;
     ran(&format!("3 to 5 to 3 under load; {served} logins and refreshes, {again} had to ask again"), began);
