@@ -201,6 +201,9 @@ async fn unauthorized_peers_are_rejected_with_bounded_memory() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn scaling_to_five_nodes_and_back_fails_no_login() -> Result<()> {
+    /// The load must serve more requests than this. On a slow machine it runs on after the scaling until it has.
+    const MIN_SERVED: u32 = 20;
+
     let began = Instant::now();
     let folder = Child::folder("replicas")?;
     let replicas = folder.join("replicas");
@@ -221,7 +224,7 @@ async fn scaling_to_five_nodes_and_back_fails_no_login() -> Result<()> {
             let mut served = 0_u32;
             let mut again = 0_u32;
             let mut failed = Vec::new();
-            while !stop.load(Ordering::Relaxed) {
+            while !stop.load(Ordering::Relaxed) || (served <= MIN_SERVED && failed.is_empty()) {
                 for place in 0..3 {
                     for _ in 0..2 {
                         // A 503 is not a failure if an immediate retry succeeds: a busy machine may miss a heartbeat.
@@ -269,7 +272,7 @@ async fn scaling_to_five_nodes_and_back_fails_no_login() -> Result<()> {
     stop.store(true, Ordering::Relaxed);
 
     let (served, again, failed) = load.await?;
-    ensure!(failed.is_empty() && served > 0, "{served} served, failed: {failed:?}");
+    ensure!(failed.is_empty() && served > MIN_SERVED, "{served} served, failed: {failed:?}");
     let _ = std::fs::remove_dir_all(&folder);
     reports::show_stopped_nodes(&nodes).await?;
     ran(&format!("3 to 5 to 3 under load; {served} logins and refreshes, {again} had to ask again"), began);
